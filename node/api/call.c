@@ -305,7 +305,7 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c))
 {
     int err = api_call_prepare(c->api, &c->proposal, field, message, c->call);
-    if (err == 0 && !api_write_may_propose(c, message.size)) {
+    if (err == 0 && !api_lag_admits_entry(c, message.size)) {
         bytes_unref(c->proposal.data);
         c->proposal.data = NULL;
         err = API_TOO_MANY_REQUESTS;

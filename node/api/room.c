@@ -169,7 +169,7 @@ static void api_room_report(struct api *a, const struct watch_stats *watches)
     int64_t delta = *a->mvcc ? (int64_t)mvcc_delta_bytes(*a->mvcc) : 0;
     /* A slow flush alone must not make requests fail. */
     int64_t most = a->config.unread->max;
-    api_write_set_flush_lags(a, most && delta >= most);
+    api_lag_set_own(a, most && delta >= most);
     int64_t bytes = (delta < most ? delta : most) +
                     (int64_t)(a->tenants.call_bytes + watches->key_bytes +
                               watches->watcher_count * WATCHER_BYTES);

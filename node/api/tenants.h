@@ -6,6 +6,7 @@
  *   space.c    the quotas of prefixes (quota/)
  *   footprint.c  their history and overhead
  *   write.c    reserves the work of its writes
+ *   lag.c      limits its writes while a disk lags
  *   charge.c   the memory of its open calls
  *   room.c     its responses while memory is short
  *   turns.c    its reads while they wait for time or memory
@@ -70,7 +71,7 @@ struct api_tenant {
          * since no write was pending. */
         uint64_t work, added, largest;
         uint64_t lag_work;            /* admitted during the lagging flush */
-        uint64_t lag_bytes;           /* see api_write_may_propose() */
+        uint64_t lag_bytes;           /* see api_lag_admits_entry() */
         uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
         struct list held;    /* These wait for a flush, oldest first. */
@@ -210,10 +211,24 @@ void api_write_release(struct api *a, struct api_reserved *r);
 void api_write_wake(struct api *a);
 /* Also rejects the writes that have waited too long for a flush. */
 void api_write_tick(struct api *a);
-void api_write_set_flush_lags(struct api *a, bool lags);
+/* Returns the held writes to the front of the tenant's queue. */
+void api_write_requeue(struct api *a, struct api_tenant *t);
+/* A tenant may reserve this much work regardless of other tenants, and may do
+ * as much during a lagging flush. */
+uint64_t api_write_light_work(const struct api *a);
+
+/* ---- lag.c ---- */
+/* `lags`: the unflushed changes of this member have reached their limit. */
+void api_lag_set_own(struct api *a, bool lags);
+bool api_lag_exists(const struct api *a);
+/* False: the write has to wait for the next flush. */
+bool api_lag_allows_work(const struct api *a, const struct api_tenant *t,
+                         uint64_t work);
+void api_lag_count_work(const struct api *a, struct api_tenant *t,
+                        uint64_t work);
 /* Counts an entry while another member's disk lags. False: the call's tenant
  * has proposed too many bytes since that member's last flush. */
-bool api_write_may_propose(struct api_call *c, size_t bytes);
+bool api_lag_admits_entry(struct api_call *c, size_t bytes);
 
 /* ---- charge.c ---- */
 /* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */

@@ -8,10 +8,8 @@
  * is weighed in slices. The later writes of the tenant wait behind it, so only
  * its earlier ones can add to the work, and these are known.
  *
- * Applied writes stay in memory until the store flushes them, and a leader
- * cannot stop applying. So while the flush lags, each tenant may write only a
- * little during each flush. A write that would exceed this is held outside of
- * the queue until the flush ends, so that lighter ones can pass.
+ * A write that has to wait for a disk (lag.c) is held outside of the queue, so
+ * that lighter ones can pass.
  */
 #include <inttypes.h>
 
@@ -20,7 +18,6 @@
 enum {
     /* Writes that are not weighed may reserve this fraction of the limit. */
     UNWEIGHED_DIVISOR = 4,
-    /* A tenant may reserve this fraction regardless of other tenants. */
     LIGHT_DIVISOR = 64,
 };
 
@@ -49,9 +46,9 @@ static struct api_queued_write *api_write_first(const struct list *writes)
     return container_of(writes->next, struct api_queued_write, link);
 }
 
-static bool api_write_flush_lags(const struct api *a)
+uint64_t api_write_light_work(const struct api *a)
 {
-    return a->writes.own_flush_lag || a->writes.peer_flush_lag;
+    return a->config.write_work_max / LIGHT_DIVISOR;
 }
 
 /* ---- reservations ---- */
@@ -288,12 +285,11 @@ static enum write_progress api_write_step(struct api_queued_write *q)
             g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
-    bool lags = api_write_flush_lags(a);
-    if (lags && t->writes.lag_work + work > limit / LIGHT_DIVISOR) {
+    if (!api_lag_allows_work(a, t, work)) {
         return api_write_hold(q);
     }
     bool has_memory = api_write_has_memory(a, work + g->bytes);
-    bool fits = t->writes.work + work <= limit / LIGHT_DIVISOR ||
+    bool fits = t->writes.work + work <= api_write_light_work(a) ||
                 (work <= limit &&
                  a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR &&
                  has_memory);
@@ -303,7 +299,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         }
         return api_write_wait(q);
     }
-    t->writes.lag_work += lags ? work : 0;
+    api_lag_count_work(a, t, work);
     api_write_dequeue(c);
     /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
@@ -389,7 +385,7 @@ void api_write(struct api_call *c, const struct apply_write *w,
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
     if (!shape.needs_weighing && list_empty(&t->writes.queue) &&
-        !api_write_flush_lags(a) &&
+        !api_lag_exists(a) &&
         a->writes.work + worst <=
             a->config.write_work_max / UNWEIGHED_DIVISOR &&
         (shape.value_count == 0 || unread_may_begin(a->config.unread))) {
@@ -404,10 +400,9 @@ void api_write(struct api_call *c, const struct apply_write *w,
     }
 }
 
-/* ---- lagging flushes ---- */
+/* ---- held writes ---- */
 
-/* Returns the held writes to the front of the tenant's queue. */
-static void api_write_requeue(struct api *a, struct api_tenant *t)
+void api_write_requeue(struct api *a, struct api_tenant *t)
 {
     struct list *held = &t->writes.held, *queue = &t->writes.queue;
     if (list_empty(held)) {
@@ -423,60 +418,10 @@ static void api_write_requeue(struct api *a, struct api_tenant *t)
     list_move_all(queue, held);
 }
 
-/* A lag that ends or changes means that a flush has ended, so each tenant may
- * write a little more. */
-static void api_write_change_lag(struct api *a, uint64_t *lag, uint64_t value)
-{
-    if (*lag && *lag != value) {
-        list_each(it, safe, &a->tenants.all)
-        {
-            struct api_tenant *t = container_of(it, struct api_tenant, in_all);
-            t->writes.lag_work = t->writes.lag_bytes = 0;
-            api_write_requeue(a, t);
-        }
-        api_write_wake(a);
-    }
-    *lag = value;
-}
-
-void api_write_set_flush_lags(struct api *a, bool lags)
-{
-    api_write_change_lag(a, &a->writes.own_flush_lag,
-                         lags ? mvcc_durable_index(*a->mvcc) + 1 : 0);
-}
-
-uint64_t api_flush_lag(const struct api *a)
-{
-    return a->writes.own_flush_lag;
-}
-
-void api_set_peer_flush_lag(struct api *a, uint64_t lag)
-{
-    api_write_change_lag(a, &a->writes.peer_flush_lag, lag);
-}
-
-/* Entries that store nothing, such as denied writes, also fill the log. Writes
- * that wait for the flush stay below half of this limit, because their work is
- * at least four times their size. */
-bool api_write_may_propose(struct api_call *c, size_t bytes)
-{
-    const struct api *a = c->api;
-    if (a->writes.peer_flush_lag == 0) {
-        return true;
-    }
-    uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
-    uint64_t after = *sum + bytes + sizeof(struct raft_entry);
-    if (after > a->config.write_work_max / LIGHT_DIVISOR / 2) {
-        return false;
-    }
-    *sum = after;
-    return true;
-}
-
 void api_write_tick(struct api *a)
 {
     api_write_wake(a);
-    if (!api_write_flush_lags(a)) {
+    if (!api_lag_exists(a)) {
         return;
     }
     list_each(it, safe, &a->tenants.all)
