@@ -77,6 +77,11 @@ tolerates() { # NUMBER FAILURES
     for i in $(members); do wait_for 20 tolerates "$i" 1; done
 }
 
+# A disk that is merely slow does not override the operator's choice.
+pin_leader() { # NUMBER
+    ctl_on "$1" move-leader "$(ctl member list | awk -F', ' -v name="m$1" '$3 == name { print $1 }')"
+}
+
 # Writes 1 MB at a time through a follower, until leadership has left the slow leader.
 check_writers_wait() { # DELAY_MS MEMORY_MIB
     local old follower count=0
@@ -85,8 +90,7 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
     cluster_start
     old=$(leader)
     follower=$((old % 3 + 1))
-    # A disk that is merely slow does not override the operator's choice.
-    ctl_on "$old" move-leader "$(ctl member list | awk -F', ' -v name="m$old" '$3 == name { print $1 }')"
+    pin_leader "$old"
     echo "$1" >"$DIR/$old.delay"
     head -c 1000000 /dev/urandom >"$DIR/value"
     has_moved() { [ "$(leader)" != "$old" ]; }
@@ -106,6 +110,28 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
 
 @test "writers on a follower wait for the leader's log" {
     check_writers_wait 600000 1024
+}
+
+# A renewal would wait for the log too, so its lease could expire.
+@test "leases do not age while the leader waits for its log" {
+    local old follower lease began_ms remaining id url
+    start_on_slow_disks
+    old=$(leader)
+    follower=$((old % 3 + 1))
+    pin_leader "$old"
+    read -r id url < <(ctl member list | awk -F', ' -v name="m$follower" '$3 == name { print $1, $4 }')
+    began_ms=$(date +%s%3N)
+    lease=$(ctl lease grant 600 | awk '{ print $2 }')
+    echo 600000 >"$DIR/$old.delay"
+    # The leader applies a membership change only after it has synced it.
+    wait_for 30 ctl_on "$follower" member update "$id" --peer-urls "$url"
+    sleep 4
+    rm "$DIR/$old.delay"
+    read_ttl() { remaining=$(ctl lease timetolive "$lease" -w json | jq -e .ttl) && [ -n "$remaining" ]; }
+    wait_for 30 read_ttl
+    # A busy machine can only add to this sum, and so can a new leader.
+    echo "$remaining s remain"
+    ((remaining * 1000 + $(date +%s%3N) - began_ms >= 602000))
 }
 
 # It sends no measurements, so only the leader knows that it falls behind.
