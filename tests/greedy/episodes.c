@@ -371,7 +371,7 @@ static uint64_t run_reports(struct rng *r)
 {
     static const char *const paths[] = {
         "/cofre.Findings/List", "/cofre.Limits/List", "/cofre.Times/List",
-        MAINTENANCE "Status", "/etcdserverpb.Cluster/MemberList"};
+        MAINTENANCE "Status", CLUSTER "MemberList"};
     struct volley v = {paths[rng_below(r, sizeof paths / sizeof *paths)],
                        encode_nothing, .count = 60000};
     v.reader = PICK(r, READS_PROMPTLY, READS_SLOWLY, READS_NOTHING);

@@ -25,6 +25,7 @@
 #define GREEDY_END "/b0"
 #define SINGLE_KEY "/b1" /* outside of the quota, which may be full */
 #define KV "/etcdserverpb.KV/"
+#define CLUSTER "/etcdserverpb.Cluster/"
 #define LEASE "/etcdserverpb.Lease/"
 #define ELECTION "/v3electionpb.Election/"
 #define MAINTENANCE "/etcdserverpb.Maintenance/"
@@ -114,12 +115,13 @@ void volley_abandon(struct volley *v);
 
 /* ---- cluster.c ---- */
 /* The quiet tenant's member keeps a fast disk, because the clients of a
- * follower that falls behind may time out. */
-enum { NODES_MAX = 3, QUIET_NODE = 1 };
+ * follower that falls behind may time out. No tenant uses the spare member. */
+enum { NODES_MAX = 3, QUIET_NODE = 1, SPARE_NODE = 2 };
 struct node {
     struct url url;
-    const char *process_id;
-    struct user root;
+    pid_t process_id;
+    uint64_t id;
+    struct user root; /* This user checks the member. */
 };
 extern struct node nodes[NODES_MAX];
 extern size_t node_count;
@@ -127,10 +129,20 @@ extern size_t node_count;
 /* The lists are separated by commas. Each member's tests/faults/slow_disk.c
  * reads a file in `directory`. False: a list is invalid. */
 bool cluster_parse(char *urls, char *process_ids, const char *directory);
-/* Chooses the leader, and slows down some disks until cluster_restore(). A
- * single node is not affected. */
+/* Logs in `root` and the root user of each member. */
+void cluster_log_in(struct loop *l);
+
+/* The following functions do not affect a single node. */
+
+/* Chooses the leader, slows down some disks, and draws a fault. */
 void cluster_disturb(uint64_t seed);
+/* In one of `odds` calls, changes the membership, or makes the spare member
+ * stop, recover, or wait for a disk that hangs. */
+void cluster_risk_fault(uint64_t odds);
+/* Ends all faults and delays, and waits until the members have caught up. */
 void cluster_restore(void);
+/* Lets a stopped member continue. Any thread may call this. */
+void cluster_resume(void);
 
 /* ---- sockets.c ---- */
 struct wire {

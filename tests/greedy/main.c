@@ -57,6 +57,7 @@ void greedy_fail(const char *format, ...)
            "KIND=%s\n",
            node_count, threads, first_seed, episode - first_seed + 1,
            only_kind);
+    cluster_resume();
     _exit(1);
 }
 
@@ -195,10 +196,7 @@ int main(int argc, char **argv)
     loop_new(&l);
     uint64_t end_ms = loop_clock_ms(l) + 1000 * strtoull(argv[5], NULL, 10);
     uint64_t episodes = strtoull(argv[6], NULL, 10);
-    for (size_t i = 0; i < node_count; i++) {
-        user_log_in(&nodes[i].root, l, i, "root");
-    }
-    root = nodes[0].root;
+    cluster_log_in(l);
     user_log_in(&greedy, l, 0, "greedy");
     memory_watch();
     quiet_start();

@@ -16,7 +16,7 @@ static void memory_sample(size_t node)
 {
     char path[64];
     uint64_t resident, of_files;
-    snprintf(path, sizeof path, "/proc/%s/statm", nodes[node].process_id);
+    snprintf(path, sizeof path, "/proc/%d/statm", nodes[node].process_id);
     FILE *f = fopen(path, "re");
     if (f == NULL || fscanf(f, "%*u %lu %lu", &resident, &of_files) != 2) {
         greedy_fail("m%zu has exited", node + 1);

@@ -4,7 +4,12 @@
 
 #include "greedy.h"
 
-enum { READERS_MAX = 3, LISTS_MAX = 400, COMPACTION_PAUSE_MS = 500 };
+enum {
+    READERS_MAX = 3,
+    LISTS_MAX = 400,
+    COMPACTION_PAUSE_MS = 500,
+    PAUSES_PER_FAULT = 6,
+};
 
 struct load {
     const char *name;
@@ -61,6 +66,7 @@ static uint64_t mix_compact_for(uint64_t duration_ms, uint64_t compacted)
     while (loop_clock_ms(greedy.loop) < end_ms) {
         timer_start(pause, COMPACTION_PAUSE_MS, 0);
         loop_run(greedy.loop);
+        cluster_risk_fault(PAUSES_PER_FAULT);
         uint64_t revision = quiet_revision();
         if (revision > compacted) {
             compacted = revision;
@@ -70,6 +76,20 @@ static uint64_t mix_compact_for(uint64_t duration_ms, uint64_t compacted)
     }
     timer_free(pause);
     return compacted;
+}
+
+/* Lets the volleys run, and then a little longer next to the quiet tenant.
+ * Returns the successes of the first volley. */
+static uint64_t mix_sustain(struct volley *volleys, uint64_t count,
+                            uint64_t duration_ms, uint64_t compacted)
+{
+    compacted = mix_compact_for(duration_ms, compacted);
+    quiet_set_resting(false);
+    mix_compact_for(3000, compacted);
+    for (uint64_t i = 0; i < count; i++) {
+        volley_abandon(&volleys[i]);
+    }
+    return volleys[0].succeeded;
 }
 
 uint64_t mix_run(struct rng *r)
@@ -102,17 +122,12 @@ uint64_t mix_run(struct rng *r)
                   PICK(r, READS_PROMPTLY, READS_PROMPTLY, READS_SLOWLY,
                        READS_NOTHING));
     }
-    compacted = mix_compact_for(PICK(r, 6000, 6000, 15000, 45000), compacted);
-    quiet_set_resting(false);
-    mix_compact_for(3000, compacted);
-
-    for (uint64_t i = 0; i < count; i++) {
-        volley_abandon(&volleys[i]);
-    }
+    uint64_t succeeded = mix_sustain(
+        volleys, count, PICK(r, 6000, 6000, 15000, 45000), compacted);
     for (uint64_t i = 0; i < list_count; i++) {
         wire_close(lists[i]);
     }
-    return volleys[0].succeeded;
+    return succeeded;
 }
 
 uint64_t mix_run_writers(struct rng *r)
@@ -126,11 +141,5 @@ uint64_t mix_run_writers(struct rng *r)
               : &writers[rng_below(r, sizeof writers / sizeof *writers)];
         mix_start(&volleys[i], r, l, PICK(r, 16, 200, 4000), READS_PROMPTLY);
     }
-    compacted = mix_compact_for(PICK(r, 3000, 10000, 20000), compacted);
-    quiet_set_resting(false);
-    mix_compact_for(3000, compacted);
-    for (uint64_t i = 0; i < count; i++) {
-        volley_abandon(&volleys[i]);
-    }
-    return volleys[0].succeeded;
+    return mix_sustain(volleys, count, PICK(r, 3000, 10000, 20000), compacted);
 }
