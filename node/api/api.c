@@ -104,6 +104,7 @@ void api_free(struct api *a)
     if (a) {
         api_expire_stop(a);
         api_checkpoint_stop(a);
+        api_unapplied_forget(a);
         api_auto_compact_stop(a);
         api_propose_detached_stop(a);
         api_tenants_release(a);
@@ -185,6 +186,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_poll_waits(a);
     api_expire_leases(a);
     api_checkpoint_leases(a);
+    api_unapplied_trim(a);
     api_auto_compact(a);
     api_tenants_tick(a, now_ms);
     api_turns_wake_proposals(a);

@@ -186,6 +186,9 @@ void api_applied(struct api *a);
  * entries are applied. The caller has confirmed leadership with replica_read().
  */
 int api_renew(struct api *a, int64_t lease, int64_t *ret_ttl_s);
+/* Returns true if the leader may renew the lease without first applying the
+ * committed entries up to `index`. */
+bool api_lease_is_settled(struct api *a, int64_t lease, uint64_t index);
 
 /* Raises the CORRUPT alarm for a member, unless it is raised already. `member`
  * 0: the alarm names no member. */

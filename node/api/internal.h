@@ -118,6 +118,15 @@ struct api_hooked {
         }                                                      \
     } while (0)
 
+/* The leases that the entries up to `searched_index` change; see unapplied.c.
+ */
+struct api_unapplied {
+    struct idmap leases;
+    uint64_t searched_index;
+    /* The search starts over once this entry is applied. 0: none has begun. */
+    uint64_t restart_index;
+};
+
 struct api {
     struct api_config config;
     struct mvcc *const *mvcc;
@@ -158,6 +167,7 @@ struct api {
     uint64_t checkpoint_next_ms;
     struct list resets; /* of checkpoints; renewals wait for them */
     struct idmap resets_by_lease;
+    struct api_unapplied unapplied;
     struct api_compactor compactor;
     struct replica_proposal compaction;
     struct apply_out compaction_out;
@@ -440,6 +450,11 @@ void api_expire_stop(struct api *a);
 /* ---- checkpoint.c ---- */
 void api_checkpoint_leases(struct api *a);
 void api_checkpoint_stop(struct api *a);
+
+/* ---- unapplied.c ---- */
+/* Frees the set of leases if it is outdated. */
+void api_unapplied_trim(struct api *a);
+void api_unapplied_forget(struct api *a);
 
 /* ---- autocompact.c ---- */
 void api_auto_compact(struct api *a);

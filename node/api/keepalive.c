@@ -7,7 +7,7 @@
  * A deposed leader that was stopped or partitioned may not know of its
  * successor, which will expire the lease on its own schedule. So each renewal
  * waits for a read index (Raft dissertation, section 6.4); all renewals of a
- * pass share one.
+ * pass share one. It need not be applied unless an entry changes the lease.
  */
 #include <stdlib.h>
 
@@ -177,6 +177,19 @@ static void api_keepalive_read_done(struct replica_read *rd, int err)
     keepalive_run_queue(ka->stream);
 }
 
+static bool keepalive_may_pass(struct replica_read *rd, uint64_t index)
+{
+    struct keepalive *ka = container_of(rd, struct keepalive, read);
+    struct list *link = ka->queue.next;
+    for (uint32_t i = 0; i < ka->pending_confirmed; i++, link = link->next) {
+        const struct renewal *r = container_of(link, struct renewal, link);
+        if (!api_lease_is_settled(r->api, r->id, index)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* The queue does not shrink until the read index is there. */
 static void keepalive_confirm_leadership(struct keepalive *ka)
 {
@@ -184,7 +197,8 @@ static void keepalive_confirm_leadership(struct keepalive *ka)
         ka->is_reading = true;
         ka->pending_confirmed = ka->count;
         ka->read = (struct replica_read){.done = api_keepalive_read_done};
-        replica_read(ka->stream->api->config.replica, &ka->read);
+        replica_read_early(ka->stream->api->config.replica, &ka->read,
+                           keepalive_may_pass);
     }
 }
 

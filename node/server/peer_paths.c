@@ -72,14 +72,23 @@ static void peer_paths_answer_renewal(struct peer_request *rq, int64_t id,
 
 /* Waits for a read index: then a majority has confirmed that this member leads,
  * and everything that another member may have returned to a client is applied
- * here. Calls `done` with 0. */
+ * here, unless `may_pass` finds that it does not matter. Calls `done` with 0.
+ */
 static void peer_paths_read_index(struct node *n, struct peer_request *rq,
                                   int64_t id, bool keys,
-                                  void (*done)(struct replica_read *, int))
+                                  void (*done)(struct replica_read *, int),
+                                  replica_may_pass *may_pass)
 {
     struct lease_request *q = mem_zalloc(sizeof *q);
     *q = (struct lease_request){n, rq, id, keys, {.done = done}};
-    replica_read(n->replica, &q->read);
+    replica_read_early(n->replica, &q->read, may_pass);
+}
+
+static bool peer_paths_renewal_may_pass(struct replica_read *rd, uint64_t index)
+{
+    const struct lease_request *q =
+        container_of(rd, struct lease_request, read);
+    return api_lease_is_settled(q->node->api, q->id, index);
 }
 
 static void peer_paths_renew(struct replica_read *rd, int err)
@@ -110,7 +119,8 @@ static void peer_paths_keepalive(struct node *n, struct slice body,
         peer_paths_answer_renewal(rq, id, 0, ERR_NOT_LEADER);
         return;
     }
-    peer_paths_read_index(n, rq, id, false, peer_paths_renew);
+    peer_paths_read_index(n, rq, id, false, peer_paths_renew,
+                          peer_paths_renewal_may_pass);
 }
 
 static void peer_paths_answer_timetolive(struct node *n, int64_t id, bool keys,
@@ -168,7 +178,7 @@ static void peer_paths_timetolive(struct node *n, struct slice body,
     } else {
         peer_paths_read_index(n, rq, request->leasetimetoliverequest->id,
                               request->leasetimetoliverequest->keys,
-                              peer_paths_timetolive_ready);
+                              peer_paths_timetolive_ready, NULL);
     }
     if (request) {
         pb__lease_internal_request__free_unpacked(request, NULL);

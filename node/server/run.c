@@ -83,9 +83,6 @@ static void run_on_tick(void *ctx)
     node_look_ahead_tick(n);
     if (has_store) {
         run_exchange_flush_lags(n);
-        /* A renewal waits until the committed entries are applied. */
-        lease_set_paused(n->store.lessor, now_ms,
-                         raft_log_lags(replica_raft(n->replica)));
     }
     run_tick_replica(n);
     node_health_tick(n);

@@ -124,6 +124,12 @@ static void locks_on_leading(struct replica_read *rd, int err)
     locks_on_renewed(r, err, ttl_s);
 }
 
+static bool locks_may_pass(struct replica_read *rd, uint64_t index)
+{
+    const struct renewing *r = container_of(rd, struct renewing, read);
+    return api_lease_is_settled(r->process->node->api, r->lease, index);
+}
+
 static void locks_act(void *ctx)
 {
     struct contender *c = ctx;
@@ -145,7 +151,7 @@ static void locks_act(void *ctx)
     *r = (struct renewing){
         {.done = locks_on_leading}, c, world.running, c->lease, world.now_ms};
     if (lease_is_primary(n->store.lessor)) {
-        replica_read(n->replica, &r->read);
+        replica_read_early(n->replica, &r->read, locks_may_pass);
     } else {
         node_forward_keepalive(n, c->lease, locks_on_renewed, r);
     }

@@ -33,6 +33,7 @@ struct read_batch {
     uint64_t request;      /* number of the request; 0: not requested yet */
     uint64_t requested_ms; /* time of the last request */
     uint64_t index;        /* the read index; 0: no response yet */
+    bool has_offered_pass; /* The `may_pass` of each read has run. */
 };
 
 /* See window.c. */

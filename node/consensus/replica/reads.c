@@ -36,6 +36,13 @@ static void batch_free(struct read_batch *b)
 
 void replica_read(struct replica *r, struct replica_read *rd)
 {
+    replica_read_early(r, rd, NULL);
+}
+
+void replica_read_early(struct replica *r, struct replica_read *rd,
+                        replica_may_pass *may_pass)
+{
+    rd->may_pass = may_pass;
     rd->deadline_ms = r->now_ms + r->config.request_timeout_ms;
     list_init(&rd->link);
     if (r->stopping) {
@@ -86,6 +93,22 @@ void replica_reads_answered(struct replica *r,
     }
 }
 
+static void replica_reads_let_pass(struct read_batch *b)
+{
+    struct list passing;
+    list_init(&passing);
+    b->has_offered_pass = true;
+    list_each(link, next, &b->reads)
+    {
+        struct replica_read *rd = read_of(link);
+        if (rd->may_pass && rd->may_pass(rd, b->index)) {
+            list_remove(link);
+            list_append(&passing, link);
+        }
+    }
+    replica_reads_finish_all(&passing, 0);
+}
+
 void replica_reads_serve(struct replica *r)
 {
     struct raft_status now;
@@ -99,6 +122,10 @@ void replica_reads_serve(struct replica *r)
         if (b->index != 0 &&
             (b->index <= now.applied || HAS_BUG(READ_UNAPPLIED))) {
             replica_reads_finish_all(&b->reads, 0);
+        } else if (b->index != 0 && !b->has_offered_pass) {
+            replica_reads_let_pass(b);
+        }
+        if (b->index != 0 && list_empty(&b->reads)) {
             batch_free(b);
         }
     }

@@ -388,6 +388,12 @@ void replica_witness_answered(struct replica *r,
     raft_witness_answered(r->raft, rq, answer, term);
 }
 
+const struct raft_entry *replica_entry_at(const struct replica *r,
+                                          uint64_t index)
+{
+    return raft_entry_at(r->raft, index);
+}
+
 struct raft *replica_raft(struct replica *r)
 {
     return r->raft;

@@ -199,6 +199,11 @@ struct replica_proposal {
     uint64_t term;     /* term in which it was proposed */
 };
 
+struct replica_read;
+/* Returns true if the unapplied entries up to `index` cannot affect the read.
+ */
+typedef bool replica_may_pass(struct replica_read *rd, uint64_t index);
+
 struct replica_read {
     /* 0: the store may be read now; ERR_TIMEOUT, including when there is no
      * leader; ERR_LEADER_CHANGED; ERR_CLOSED: the member stops. */
@@ -206,7 +211,7 @@ struct replica_read {
     /* Private to replica: */
     struct list link;
     uint64_t deadline_ms;
-    uint64_t index;
+    replica_may_pass *may_pass;
 };
 
 struct replica_callbacks {
@@ -304,6 +309,10 @@ bool replica_propose_leave(struct replica *r, struct replica_proposal *p,
                            struct replica_proposal *successor);
 /* Calls `done` when a linearizable read of the store is possible. */
 void replica_read(struct replica *r, struct replica_read *rd);
+/* Like replica_read(), but if the read index is not applied when it arrives,
+ * `may_pass` can let the read complete right away. It may be NULL. */
+void replica_read_early(struct replica *r, struct replica_read *rd,
+                        replica_may_pass *may_pass);
 void replica_read_cancel(struct replica *r, struct replica_read *rd);
 
 /* Asks the leader to transfer leadership to `to`. */
@@ -326,6 +335,9 @@ void replica_witness_answered(struct replica *r,
  * voters have responded since it began to wait. */
 bool replica_removes_witness(const struct replica *r);
 struct raft *replica_raft(struct replica *r);
+/* Returns NULL if the entry is not in memory. */
+const struct raft_entry *replica_entry_at(const struct replica *r,
+                                          uint64_t index);
 struct health *replica_health(struct replica *r);
 const struct raft_status *replica_status(struct replica *r);
 /* Single fields of the status, since every request needs them. */

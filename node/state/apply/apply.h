@@ -123,6 +123,9 @@ uint32_t apply_kind(struct slice data, struct slice *ret_message);
  * Txns are omitted. */
 void apply_each_key(const struct apply *a, struct slice data,
                     void (*found)(void *ctx, struct slice key), void *ctx);
+/* Calls `found` for the leases that a normal entry may revoke or shorten. */
+void apply_each_lease(struct slice data,
+                      void (*found)(void *ctx, int64_t lease), void *ctx);
 /* The request id inside a normal entry; 0: none. */
 uint64_t apply_request_id(struct slice data);
 

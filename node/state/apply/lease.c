@@ -105,3 +105,20 @@ int apply_lease_checkpoint(struct apply *a, struct slice message,
     }
     return more ? ERR_CORRUPT : 0;
 }
+
+void apply_each_lease(struct slice data,
+                      void (*found)(void *ctx, int64_t lease), void *ctx)
+{
+    struct slice message;
+    int64_t numbers[LEASE_FIELDS] = {0};
+    uint32_t kind = apply_kind(data, &message);
+    if (kind == ENTRY_LEASE_REVOKE && decode_numbers(message, numbers) == 0) {
+        found(ctx, numbers[LEASE_REVOKE_REQUEST_ID]);
+    }
+    struct proto_field f;
+    while (kind == ENTRY_LEASE_CHECKPOINT && proto_next(&message, &f) > 0) {
+        if (f.wire == PROTO_BYTES && decode_numbers(f.bytes, numbers) == 0) {
+            found(ctx, numbers[LEASE_CHECKPOINT_ID]);
+        }
+    }
+}

@@ -23,7 +23,6 @@ static bool lease_checkpoint_is_due(const struct lease *lease, uint64_t now_ms)
 size_t lease_checkpoints_due(struct lessor *l, uint64_t now_ms,
                              struct lease_remainder *ret, size_t capacity)
 {
-    now_ms = lease_time_ms(l, now_ms);
     size_t count = 0, places = l->leases.capacity;
     if (!l->primary) {
         return 0;

@@ -41,17 +41,8 @@ struct lessor {
     struct lease_heap heap; /* all leases; empty when not primary */
     size_t checkpoint_at;   /* slot where lease_checkpoints_due() continues */
     bool primary;
-    bool is_paused;
-    uint64_t paused_at_ms; /* lease_set_paused() last ran at this time. */
-    uint64_t paused_ms;    /* Pauses took this long until `paused_at_ms`. */
     struct lease_stats stats;
 };
-
-/* Converts the caller's time to that of the expiries, which omits pauses. */
-static inline uint64_t lease_time_ms(const struct lessor *l, uint64_t now_ms)
-{
-    return (l->is_paused ? l->paused_at_ms : now_ms) - l->paused_ms;
-}
 
 /* The remaining TTL of the last checkpoint, or the whole TTL. */
 uint64_t lease_logged_ttl_ms(const struct lease *lease);

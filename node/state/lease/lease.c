@@ -94,7 +94,6 @@ void lease_set_expiry(struct lessor *l, struct lease *lease, uint64_t expiry_ms)
 int lease_grant(struct lessor *l, int64_t id, int64_t ttl_s, uint64_t now_ms,
                 int64_t *ret_ttl_s)
 {
-    now_ms = lease_time_ms(l, now_ms);
     if (id == 0) {
         return ERR_LEASE_NOT_FOUND;
     }
@@ -192,7 +191,6 @@ static void spread(struct lease **all, size_t count)
 
 void lease_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
 {
-    now_ms = lease_time_ms(l, now_ms);
     for (size_t i = 0; i < l->leases.capacity; i++) {
         if (l->leases.slots[i].id) {
             struct lease *lease = l->leases.slots[i].value;
@@ -209,13 +207,6 @@ void lease_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms)
     l->primary = true;
 }
 
-void lease_set_paused(struct lessor *l, uint64_t now_ms, bool is_paused)
-{
-    l->paused_ms += l->is_paused ? now_ms - l->paused_at_ms : 0;
-    l->paused_at_ms = now_ms;
-    l->is_paused = is_paused;
-}
-
 void lease_demote(struct lessor *l)
 {
     lease_heap_release(&l->heap);
@@ -230,7 +221,6 @@ void lease_demote(struct lessor *l)
 int lease_renew(struct lessor *l, int64_t id, uint64_t now_ms,
                 int64_t *ret_ttl_s, bool *ret_checkpoint)
 {
-    now_ms = lease_time_ms(l, now_ms);
     if (!l->primary) {
         return ERR_NOT_LEADER;
     }
@@ -252,7 +242,6 @@ int lease_renew(struct lessor *l, int64_t id, uint64_t now_ms,
 size_t lease_expired(struct lessor *l, uint64_t now_ms, int64_t *ret_ids,
                      size_t capacity)
 {
-    now_ms = lease_time_ms(l, now_ms);
     size_t count = 0;
     while (count < capacity && l->heap.count > 0) {
         struct lease *lease = l->heap.slots[0];
@@ -271,7 +260,6 @@ size_t lease_expired(struct lessor *l, uint64_t now_ms, int64_t *ret_ids,
 
 bool lease_has_expired(const struct lessor *l, int64_t id, uint64_t now_ms)
 {
-    now_ms = lease_time_ms(l, now_ms);
     const struct lease *lease = lease_find(l, id);
     return l->primary && lease && lease->expiry_ms < now_ms;
 }
@@ -279,7 +267,6 @@ bool lease_has_expired(const struct lessor *l, int64_t id, uint64_t now_ms)
 int lease_get(const struct lessor *l, int64_t id, uint64_t now_ms,
               struct lease_info *ret_info)
 {
-    now_ms = lease_time_ms(l, now_ms);
     const struct lease *lease = lease_find(l, id);
     if (!lease) {
         return ERR_LEASE_NOT_FOUND;

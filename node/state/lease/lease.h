@@ -88,8 +88,6 @@ uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each);
  * or the remaining TTL of its last checkpoint. */
 void lease_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms);
 void lease_demote(struct lessor *l);
-/* Time spent in a pause does not count toward any TTL. */
-void lease_set_paused(struct lessor *l, uint64_t now_ms, bool is_paused);
 bool lease_is_primary(const struct lessor *l);
 /* Restarts the TTL. ERR_NOT_LEADER; ERR_LEASE_NOT_FOUND; ERR_AGAIN: the lease
  * has expired and is about to be revoked. *ret_checkpoint: the last checkpoint

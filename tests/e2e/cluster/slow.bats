@@ -112,26 +112,35 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
     check_writers_wait 600000 1024
 }
 
-# A renewal would wait for the log too, so its lease could expire.
-@test "leases do not age while the leader waits for its log" {
-    local old follower lease began_ms remaining id url
-    start_on_slow_disks
-    old=$(leader)
+is_missing() { # NUMBER KEY
+    local keys
+    keys=$(ctl_on "$1" get "$2" --keys-only) && [ -z "$keys" ]
+}
+
+# Fails if leadership has moved in the meantime, which proves nothing.
+keeps_leases_with_hung_log() {
+    local old follower long short id url
+    rm -f "$DIR"/?.delay
+    old=$(leader) || return
     follower=$((old % 3 + 1))
-    pin_leader "$old"
     read -r id url < <(ctl member list | awk -F', ' -v name="m$follower" '$3 == name { print $1, $4 }')
-    began_ms=$(date +%s%3N)
-    lease=$(ctl lease grant 600 | awk '{ print $2 }')
-    echo 600000 >"$DIR/$old.delay"
-    # The leader applies a membership change only after it has synced it.
-    wait_for 30 ctl_on "$follower" member update "$id" --peer-urls "$url"
-    sleep 4
-    rm "$DIR/$old.delay"
-    read_ttl() { remaining=$(ctl lease timetolive "$lease" -w json | jq -e .ttl) && [ -n "$remaining" ]; }
-    wait_for 30 read_ttl
-    # A busy machine can only add to this sum, and so can a new leader.
-    echo "$remaining s remain"
-    ((remaining * 1000 + $(date +%s%3N) - began_ms >= 602000))
+    pin_leader "$old" &&
+        long=$(ctl lease grant 600 | awk '{ print $2 }') &&
+        short=$(ctl lease grant 2 | awk '{ print $2 }') &&
+        ctl put short value --lease "$short" &&
+        echo 600000 >"$DIR/$old.delay" &&
+        ctl_on "$follower" member update "$id" --peer-urls "$url" &&
+        has "$(ctl_on "$old" lease keep-alive --once "$long")" "TTL(600)" &&
+        has "$(ctl_on "$follower" lease keep-alive --once "$long")" "TTL(600)" &&
+        within 3 is_missing "$follower" short &&
+        leads "$old"
+}
+
+# The leader applies nothing after a membership change until it has synced it.
+@test "leases are renewed and expire while the leader waits for its log" {
+    start_on_slow_disks
+    wait_for 30 keeps_leases_with_hung_log
+    rm "$DIR"/?.delay
 }
 
 # It sends no measurements, so only the leader knows that it falls behind.

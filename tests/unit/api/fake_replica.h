@@ -71,9 +71,30 @@ bool replica_propose_leave(struct replica *r, struct replica_proposal *p,
     list_remove(&p->link);
     return true;
 }
+void replica_read_early(struct replica *r, struct replica_read *rd,
+                        replica_may_pass *may_pass)
+{
+    rd->may_pass = may_pass;
+    list_append(&fake.reads, &rd->link);
+}
 void replica_read(struct replica *r, struct replica_read *rd)
 {
-    list_append(&fake.reads, &rd->link);
+    replica_read_early(r, rd, NULL);
+}
+/* The proposals follow the last applied entry. */
+const struct raft_entry *replica_entry_at(const struct replica *r,
+                                          uint64_t index)
+{
+    static struct raft_entry entry;
+    uint64_t at = fake.status.applied;
+    list_each(it, next, &fake.proposals)
+    {
+        if (++at == index) {
+            entry.data = container_of(it, struct replica_proposal, link)->data;
+            return &entry;
+        }
+    }
+    return NULL;
 }
 void replica_read_cancel(struct replica *r, struct replica_read *rd)
 {

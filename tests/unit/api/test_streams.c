@@ -240,6 +240,58 @@ static void keepalive_leader(void **state)
     call_end(&c);
 }
 
+/* Whether a renewal could complete if all proposals were committed. */
+static bool passes_proposals(int64_t id)
+{
+    struct grpc_call c;
+    stream_begin(&c, "/etcdserverpb.Lease/LeaseKeepAlive");
+    keep(&c, id);
+    struct replica_read *rd =
+        container_of(fake.reads.next, struct replica_read, link);
+    bool passes = rd->may_pass(rd, fake.index + count_of(&fake.proposals));
+    call_end(&c);
+    return passes;
+}
+
+static void begin_revoke(struct grpc_call *c, int64_t id)
+{
+    Pb__LeaseRevokeRequest q = PB__LEASE_REVOKE_REQUEST__INIT;
+    q.id = id;
+    call_init(c, "/etcdserverpb.Lease/LeaseRevoke");
+    call_pb(c, &q);
+    api_later_fire(fake.api);
+}
+
+static void a_renewal_waits_only_for_entries_that_change_its_lease(void **state)
+{
+    struct grpc_call revocations[2];
+    tick(0);
+    grant(5, 60);
+    grant(6, 60);
+    grant(7, 1000);
+    begin_revoke(&revocations[0], 5);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    assert_false(passes_proposals(5));
+    assert_true(passes_proposals(6));
+    assert_false(passes_proposals(8)); /* Its grant may be unapplied. */
+    begin_revoke(&revocations[1], 6);
+    assert_false(passes_proposals(6));
+    assert_true(passes_proposals(7));
+    commit_all();
+    call_end(&revocations[0]);
+    call_end(&revocations[1]);
+
+    grant(5, 500);
+    fake.api->config.lease_checkpoints = true;
+    tick(400000);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    assert_true(passes_proposals(5));
+    assert_false(passes_proposals(7));
+    commit_all();
+    tick(0);
+    assert_int_equal(fake.api->unapplied.leases.capacity, 0);
+}
+
 /* The seconds that a lease has left when another leader takes over. */
 static int64_t left_at_next_leader(int64_t id)
 {
@@ -441,6 +493,7 @@ int main(void)
         TEST(unread_answers),
         TEST(forwarded_renewals),
         TEST(keepalive_leader),
+        TEST(a_renewal_waits_only_for_entries_that_change_its_lease),
         TEST(keepalive_wait_is_bounded),
         TEST(keepalive_deposed),
         TEST(deposed_it_ends_no_lease),

@@ -57,34 +57,6 @@ static void follower_never_expires(void **state)
     lease_free(l);
 }
 
-static void a_pause_does_not_count_toward_a_ttl(void **state)
-{
-    struct lessor *l = fresh();
-    struct lease_info info;
-    int64_t id, ttl;
-    bool checkpoint;
-    lease_promote(l, 1000, 0);
-    grant(l, 1, 5, 1000);
-    grant(l, 2, 2, 1000);
-    lease_set_paused(l, 4000, true);
-    lease_set_paused(l, 9000, true);
-    assert_false(lease_has_expired(l, 1, 20000));
-    /* A lease that had expired before stays expired. */
-    assert_int_equal(lease_renew(l, 2, 20000, &ttl, &checkpoint), ERR_AGAIN);
-    assert_int_equal(lease_revoke(l, 2), 0);
-    grant(l, 3, 5, 20000);
-    lease_set_paused(l, 30000, false);
-    assert_int_equal(lease_get(l, 3, 30000, &info), 0);
-    assert_int_equal(info.remaining_s, 5);
-    assert_int_equal(lease_expired(l, 32000, &id, 1), 0);
-    assert_int_equal(lease_expired(l, 32001, &id, 1), 1);
-    assert_int_equal(id, 1);
-    assert_int_equal(lease_renew(l, 3, 33000, &ttl, &checkpoint), 0);
-    assert_false(lease_has_expired(l, 3, 38000));
-    assert_true(lease_has_expired(l, 3, 38001));
-    lease_free(l);
-}
-
 static void expiry_renewal_retry(void **state)
 {
     struct lessor *l = fresh();
@@ -376,7 +348,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ttl_limits),
         cmocka_unit_test(follower_never_expires),
-        cmocka_unit_test(a_pause_does_not_count_toward_a_ttl),
         cmocka_unit_test(expiry_renewal_retry),
         cmocka_unit_test(remaining_is_truncated),
         cmocka_unit_test(checkpoints),

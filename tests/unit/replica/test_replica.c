@@ -254,6 +254,18 @@ static void what_only_a_leader_may_say_waits_for_no_other(void **state)
     finish();
 }
 
+static void answer_read_index(uint64_t index)
+{
+    pass();
+    struct raft_message answer = from_leader(RAFT_MSG_READ_INDEX_RESP);
+    answer.index = index;
+    answer.entry_count = 1;
+    answer.entries = mem_zalloc(sizeof *answer.entries);
+    answer.entries[0].data = bytes_ref(rig.read_index);
+    replica_step(rig.r, &answer);
+    pass();
+}
+
 static void a_read_waits_until_it_is_applied(void **state)
 {
     struct read rd;
@@ -384,16 +396,36 @@ static void a_proposal_in_a_snapshot_is_answered(void **state)
     ask(&after, 87);
     pass();
     assert_int_equal(before.calls, 0);
-    struct raft_message answer = from_leader(RAFT_MSG_READ_INDEX_RESP);
-    answer.index = 50;
-    answer.entry_count = 1;
-    answer.entries = mem_zalloc(sizeof *answer.entries);
-    answer.entries[0].data = bytes_ref(rig.read_index);
-    replica_step(rig.r, &answer);
-    pass();
+    answer_read_index(50);
     assert_int_equal(before.calls, 1);
     assert_int_equal(before.err, ERR_TIMEOUT);
     assert_int_equal(after.calls, 0);
+    finish();
+}
+
+static bool passes_below_100(struct replica_read *rd, uint64_t index)
+{
+    return index < 100;
+}
+
+static void an_early_read_needs_its_index_but_not_the_entries(void **state)
+{
+    struct read plain, early = {.base = {.done = read_done}}, late = early;
+    start(2);
+    pass();
+    struct raft_message m = from_leader(RAFT_MSG_HEARTBEAT);
+    replica_step(rig.r, &m);
+    pass();
+    ask_read(&plain);
+    replica_read_early(rig.r, &early.base, passes_below_100);
+    pass();
+    assert_int_equal(early.calls, 0);
+    answer_read_index(50);
+    assert_int_equal(early.calls, 1);
+    assert_int_equal(early.err, 0);
+    replica_read_early(rig.r, &late.base, passes_below_100);
+    answer_read_index(100);
+    assert_int_equal(plain.calls + late.calls, 0);
     finish();
 }
 
@@ -414,6 +446,7 @@ int main(void)
             a_deferred_proposal_waits_for_admission_or_its_deadline),
         cmocka_unit_test(what_only_a_leader_may_say_waits_for_no_other),
         cmocka_unit_test(a_read_waits_until_it_is_applied),
+        cmocka_unit_test(an_early_read_needs_its_index_but_not_the_entries),
         cmocka_unit_test(a_read_that_fails_may_ask_again),
         cmocka_unit_test(stopping_answers_everyone),
         cmocka_unit_test(an_append_is_acknowledged_only_when_synced),
