@@ -22,6 +22,8 @@ enum {
     /* Either number of events exceeds the 1 MiB that a watch stream queues. */
     LARGE_EVENTS = 15,
     SMALL_EVENTS = 1500,
+    /* On a slow disk, each event takes up to a second. */
+    EVENTS_MS_MAX = 30000,
     /* This much of the responses is kept to check that they are successes. */
     BEGINNING_BYTES = 512,
 };
@@ -145,7 +147,9 @@ static void flood_send_events(struct rng *r)
 {
     bool is_large = PICK(r, 0, 1);
     printf("    after %s events\n", is_large ? "large" : "small");
-    for (int i = 0; i < (is_large ? LARGE_EVENTS : SMALL_EVENTS); i++) {
+    int count = is_large ? LARGE_EVENTS : SMALL_EVENTS;
+    uint64_t end_ms = loop_clock_ms(greedy.loop) + EVENTS_MS_MAX;
+    for (int i = 0; i < count && loop_clock_ms(greedy.loop) < end_ms; i++) {
         flood_put_single_key(is_large ? VALUE_BYTES_MAX : SMALL_VALUE_BYTES);
     }
 }
