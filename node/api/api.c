@@ -184,6 +184,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_quota_tick(a);
     end_leaderless(a);
     api_poll_waits(a);
+    api_expire_adjust_grace(a);
     api_expire_leases(a);
     api_checkpoint_leases(a);
     api_unapplied_trim(a);

@@ -120,7 +120,7 @@ static void api_auth_worked(void *ctx)
     struct grpc_call *call = s->base.call;
     OPENSSL_cleanse(s->password, strlen(s->password));
     free(s->password);
-    api_slot_release(s->base.api, API_NEEDS_HASHER);
+    api_slot_release(s->base.api, api_charged_tenant(call), API_NEEDS_HASHER);
     if (grpc_call_alive(call)) {
         s->done(s);
     }
@@ -147,7 +147,8 @@ static bool api_auth_take_turn(struct api_wait *w)
 {
     struct password_job *s = container_of(w, struct password_job, base.wait);
     s->password = api_auth_text_of(s->given);
-    api_slot_take(s->base.api, API_NEEDS_HASHER);
+    api_slot_take(s->base.api, api_charged_tenant(s->base.call),
+                  API_NEEDS_HASHER);
     grpc_call_ref(s->base.call);
     offload(s->base.api, api_auth_work, api_auth_worked, s);
     return true;

@@ -114,7 +114,7 @@ void api_call_poll(struct api_call *c, bool (*poll)(struct api_call *c));
  * must then call api_release_peers(), even if the call has ended. */
 void api_call_take_peers(struct api_call *c,
                          void (*proceed)(struct api_call *c));
-void api_release_peers(struct api *a);
+void api_release_peers(struct grpc_call *call);
 /* Charges the tenant for memory that the call keeps. API_OVER_LIMIT. */
 int api_charge(struct grpc_call *call, uint64_t bytes);
 /* A response header with the current revision, in the call's memory. */

@@ -59,7 +59,8 @@ int api_renew(struct api *a, int64_t lease, int64_t *ret_ttl_s)
     if (err) {
         return err;
     }
-    if (r == NULL && !checkpoint && !a->checkpoint_busy) {
+    bool may_be_pending = a->checkpoint_busy && ttl_s > LEASE_CHECKPOINT_S;
+    if (r == NULL && !checkpoint && !may_be_pending) {
         *ret_ttl_s = ttl_s;
         return 0;
     }

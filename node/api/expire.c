@@ -125,6 +125,33 @@ static void expire_forget_all(struct api *a)
     a->expiries = (struct idmap){0};
 }
 
+/* A renewal may have to wait until the committed entries are applied, so leases
+ * get a grace period as long as that wait. The period shrinks gradually, which
+ * lets queued renewals through. No renewal waits beyond the request timeout. */
+void api_expire_adjust_grace(struct api *a)
+{
+    struct api_grace *g = &a->grace;
+    const struct raft_status *s = replica_status(a->config.replica);
+    uint64_t now_ms = api_now_ms(a), elapsed_ms = now_ms - g->tick_ms;
+    if (g->tick_ms == 0 || !lease_is_primary(a->config.lessor) ||
+        s->applied >= s->commit) {
+        g->applied_ms = g->index_ms = now_ms;
+        g->index = 0;
+    } else if (s->applied >= g->index) {
+        g->applied_ms = g->index_ms;
+        g->index = s->commit;
+        g->index_ms = now_ms;
+    }
+    uint64_t wait_ms = now_ms - g->applied_ms;
+    uint64_t timeout_ms = a->config.request_timeout_ms;
+    uint64_t period_ms = g->period_ms > wait_ms + elapsed_ms
+                             ? g->period_ms - elapsed_ms
+                             : wait_ms;
+    g->period_ms = period_ms < timeout_ms ? period_ms : timeout_ms;
+    g->tick_ms = now_ms;
+    lease_set_grace(a->config.lessor, now_ms, g->period_ms);
+}
+
 void api_expire_leases(struct api *a)
 {
     if (!lease_is_primary(a->config.lessor)) {

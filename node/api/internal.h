@@ -127,6 +127,13 @@ struct api_unapplied {
     uint64_t restart_index;
 };
 
+/* Measures how long committed entries wait to be applied; see expire.c. */
+struct api_grace {
+    uint64_t index, index_ms; /* `index` was committed by `index_ms`. */
+    uint64_t applied_ms; /* All entries committed by this time are applied. */
+    uint64_t period_ms, tick_ms; /* `period_ms` was set at `tick_ms`. */
+};
+
 struct api {
     struct api_config config;
     struct mvcc *const *mvcc;
@@ -168,6 +175,7 @@ struct api {
     struct list resets; /* of checkpoints; renewals wait for them */
     struct idmap resets_by_lease;
     struct api_unapplied unapplied;
+    struct api_grace grace;
     struct api_compactor compactor;
     struct replica_proposal compaction;
     struct apply_out compaction_out;
@@ -444,6 +452,7 @@ void api_propose_change(struct api *a, const struct member_change *change,
 uint64_t api_new_member_id(const struct member *m);
 
 /* ---- expire.c ---- */
+void api_expire_adjust_grace(struct api *a);
 void api_expire_leases(struct api *a);
 void api_expire_stop(struct api *a);
 

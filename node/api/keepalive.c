@@ -19,6 +19,7 @@ struct renewal {
     /* NULL: it ended while the request was forwarded. */
     struct api_stream *stream;
     struct api *api;
+    struct api_tenant *tenant; /* It holds the slot of a forwarded renewal. */
     struct api_wait wait;
     bool is_forwarded; /* the leader has been asked */
     /* The leader's response, which waits for those of earlier requests. */
@@ -92,7 +93,9 @@ static bool keepalive_take_turn(struct api_wait *w);
 static bool keepalive_may_forward(struct keepalive *ka)
 {
     bool may =
-        ka->has_turn || api_slot_is_free(ka->stream->api, API_NEEDS_FORWARD);
+        ka->has_turn ||
+        api_slot_is_free(ka->stream->api, api_charged_tenant(ka->stream->call),
+                         API_NEEDS_FORWARD);
     ka->has_turn = false;
     if (!may && list_empty(&ka->turn.link)) {
         api_turn_await(ka->stream->call, API_NEEDS_FORWARD, &ka->turn,
@@ -117,7 +120,8 @@ static void keepalive_forward(struct keepalive *ka)
         }
         if (!r->is_forwarded) {
             r->is_forwarded = true;
-            api_slot_take(a, API_NEEDS_FORWARD);
+            r->tenant = api_charged_tenant(ka->stream->call);
+            api_slot_take(a, r->tenant, API_NEEDS_FORWARD);
             r->revision = mvcc_revision(*a->mvcc);
             a->config.callbacks.forward_keepalive(
                 a->config.callbacks.ctx, r->id, api_keepalive_forwarded, r);
@@ -293,7 +297,7 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
 {
     struct renewal *r = ctx;
     struct api_stream *s = r->stream;
-    api_slot_release(r->api, API_NEEDS_FORWARD);
+    api_slot_release(r->api, r->tenant, API_NEEDS_FORWARD);
     if (!s) {
         free(r);
         return;

@@ -184,7 +184,7 @@ static void api_lease_forwarded(void *ctx, int err,
     struct api_call *c = ctx;
     struct grpc_call *call = c->call;
     struct ttl_call *t = container_of(c, struct ttl_call, base);
-    api_slot_release(c->api, API_NEEDS_FORWARD);
+    api_slot_release(c->api, api_charged_tenant(call), API_NEEDS_FORWARD);
     t->info = err ? lease_missing
                   : (struct lease_info){.ttl_s = r->grantedttl,
                                         .remaining_s = r->ttl};
@@ -207,7 +207,7 @@ static void lease_forward_ttl(struct api_call *c)
     if (api_is_leader(a)) { /* elected while the call waited */
         api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
     } else {
-        api_slot_take(a, API_NEEDS_FORWARD);
+        api_slot_take(a, api_charged_tenant(c->call), API_NEEDS_FORWARD);
         grpc_call_ref(c->call);
         a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
                                                api_lease_forwarded, c);

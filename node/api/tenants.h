@@ -46,6 +46,7 @@ struct api_queue {
     struct list waits;
     struct list link;    /* in api_turns.queues, until `waits` is found empty */
     uint32_t rest_count; /* The tenant skips this many turns. */
+    uint32_t slot_count; /* The tenant holds this many slots. */
 };
 
 struct api_turns {
@@ -257,10 +258,11 @@ void api_call_propose_in_turn(struct api_call *c);
 /* Call when the window may have opened. */
 void api_turns_wake_proposals(struct api *a);
 /* Whether a slot may be taken now, without waiting for a turn. */
-bool api_slot_is_free(const struct api *a, enum api_need need);
+bool api_slot_is_free(const struct api *a, const struct api_tenant *t,
+                      enum api_need need);
 /* Takes a slot that is free, or for which the caller has got its turn. */
-void api_slot_take(struct api *a, enum api_need need);
-void api_slot_release(struct api *a, enum api_need need);
+void api_slot_take(struct api *a, struct api_tenant *t, enum api_need need);
+void api_slot_release(struct api *a, struct api_tenant *t, enum api_need need);
 /* Begins the reads that this pass has room for. True: more wait for time. */
 bool api_turns_give(struct api *a);
 bool api_turns_need_memory(const struct api *a);

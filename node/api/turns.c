@@ -21,6 +21,10 @@ enum {
     LONG_STEP_WORK = 2 * API_PASS_WORK_MAX,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
+    /* Slots may be held for seconds. So when all are taken, a further quarter
+     * is open to the tenants that hold less than 1/32 of them. */
+    SPARE_SLOTS_DIVISOR = 4,
+    FEW_SLOTS_DIVISOR = 32,
 };
 
 static const uint32_t slots_max[API_NEEDS] = {
@@ -43,7 +47,8 @@ bool api_queues_are_idle(const struct api_queue queues[API_NEEDS])
 {
     bool are_idle = true;
     for (int need = 0; need < API_NEEDS; need++) {
-        are_idle &= list_empty(&queues[need].link);
+        are_idle &=
+            list_empty(&queues[need].link) && queues[need].slot_count == 0;
     }
     return are_idle;
 }
@@ -168,6 +173,33 @@ static void api_turns_give_allowances(struct api *a)
     }
 }
 
+static bool api_slot_fits(const struct api *a, const struct api_queue *q,
+                          enum api_need need)
+{
+    uint32_t most = slots_max[need];
+    bool has_few = q->slot_count < most / FEW_SLOTS_DIVISOR;
+    return a->turns.slot_counts[need] <
+           most + (has_few ? most / SPARE_SLOTS_DIVISOR : 0);
+}
+
+/* Gives a turn to the first tenant that may take a slot. */
+static bool api_turn_give_slot(struct api *a, enum api_need need)
+{
+    struct list *queues = &a->turns.queues[need];
+    list_each(link, next, queues)
+    {
+        struct api_queue *q = container_of(link, struct api_queue, link);
+        if (list_empty(&q->waits)) {
+            list_remove(link);
+        } else if (api_slot_fits(a, q, need)) {
+            list_remove(link);
+            list_insert(queues, 0, link);
+            return api_turn_give(a, need);
+        }
+    }
+    return false;
+}
+
 bool api_turns_need_memory(const struct api *a)
 {
     return !list_empty(&a->turns.queues[API_NEEDS_MEMORY]) ||
@@ -194,8 +226,7 @@ bool api_turns_give(struct api *a)
            api_turn_give(a, API_NEEDS_WINDOW)) {
     }
     for (enum api_need need = API_NEEDS_HASHER; need < API_NEEDS; need++) {
-        while (a->turns.slot_counts[need] < slots_max[need] &&
-               api_turn_give(a, need)) {
+        while (api_turn_give_slot(a, need)) {
         }
     }
     return !list_empty(&a->turns.queues[API_NEEDS_TIME]);
@@ -231,20 +262,23 @@ void api_turns_wake_proposals(struct api *a)
 
 /* ---- slots ---- */
 
-bool api_slot_is_free(const struct api *a, enum api_need need)
+bool api_slot_is_free(const struct api *a, const struct api_tenant *t,
+                      enum api_need need)
 {
-    return a->turns.slot_counts[need] < slots_max[need] &&
+    return api_slot_fits(a, &t->queues[need], need) &&
            list_empty(&a->turns.queues[need]);
 }
 
-void api_slot_take(struct api *a, enum api_need need)
+void api_slot_take(struct api *a, struct api_tenant *t, enum api_need need)
 {
     a->turns.slot_counts[need]++;
+    t->queues[need].slot_count++;
 }
 
-void api_slot_release(struct api *a, enum api_need need)
+void api_slot_release(struct api *a, struct api_tenant *t, enum api_need need)
 {
     a->turns.slot_counts[need]--;
+    t->queues[need].slot_count--;
     if (!list_empty(&a->turns.queues[need])) {
         api_later(a);
     }
@@ -285,7 +319,7 @@ void api_call_take_turn(struct api_call *c, void (*proceed)(struct api_call *c))
 void api_call_await_slot(struct api_call *c, enum api_need need,
                          void (*proceed)(struct api_call *c))
 {
-    if (api_slot_is_free(c->api, need)) {
+    if (api_slot_is_free(c->api, api_charged_tenant(c->call), need)) {
         proceed(c);
     } else {
         api_call_await(c, need, proceed);
@@ -319,7 +353,7 @@ bool api_call_pause(struct api_call *c, void (*proceed)(struct api_call *c))
 
 static void api_turns_on_peers(struct api_call *c)
 {
-    api_slot_take(c->api, API_NEEDS_QUERY);
+    api_slot_take(c->api, api_charged_tenant(c->call), API_NEEDS_QUERY);
     c->with_peers(c);
 }
 
@@ -330,7 +364,7 @@ void api_call_take_peers(struct api_call *c,
     api_call_await_slot(c, API_NEEDS_QUERY, api_turns_on_peers);
 }
 
-void api_release_peers(struct api *a)
+void api_release_peers(struct grpc_call *call)
 {
-    api_slot_release(a, API_NEEDS_QUERY);
+    api_slot_release(api_of(call), api_charged_tenant(call), API_NEEDS_QUERY);
 }

@@ -93,20 +93,21 @@ void replica_reads_answered(struct replica *r,
     }
 }
 
-static void replica_reads_let_pass(struct read_batch *b)
+/* Ends the early reads of a batch: all of them with an error, and otherwise
+ * those that may pass. */
+static void replica_reads_finish_early(struct read_batch *b, int err)
 {
-    struct list passing;
-    list_init(&passing);
-    b->has_offered_pass = true;
+    struct list finished;
+    list_init(&finished);
     list_each(link, next, &b->reads)
     {
         struct replica_read *rd = read_of(link);
-        if (rd->may_pass && rd->may_pass(rd, b->index)) {
+        if (rd->may_pass && (err || rd->may_pass(rd, b->index))) {
             list_remove(link);
-            list_append(&passing, link);
+            list_append(&finished, link);
         }
     }
-    replica_reads_finish_all(&passing, 0);
+    replica_reads_finish_all(&finished, err);
 }
 
 void replica_reads_serve(struct replica *r)
@@ -123,7 +124,8 @@ void replica_reads_serve(struct replica *r)
             (b->index <= now.applied || HAS_BUG(READ_UNAPPLIED))) {
             replica_reads_finish_all(&b->reads, 0);
         } else if (b->index != 0 && !b->has_offered_pass) {
-            replica_reads_let_pass(b);
+            b->has_offered_pass = true;
+            replica_reads_finish_early(b, 0);
         }
         if (b->index != 0 && list_empty(&b->reads)) {
             batch_free(b);
@@ -157,7 +159,8 @@ void replica_reads_expire(struct replica *r)
 }
 
 /* Ends all reads that have no read index yet; an index remains valid when the
- * leader changes. ERR_CLOSED ends all reads. `done` may start a new read, which
+ * leader changes, but an early read is better repeated with the new leader.
+ * ERR_CLOSED ends all reads. `done` may start a new read, which
  * is not affected. */
 void replica_reads_fail(struct replica *r, int err)
 {
@@ -170,6 +173,8 @@ void replica_reads_fail(struct replica *r, int err)
         if (b->index == 0 || err == ERR_CLOSED) {
             replica_reads_finish_all(&b->reads, err);
             batch_free(b);
+        } else {
+            replica_reads_finish_early(b, err);
         }
     }
     replica_reads_finish_all(&unbatched, err);

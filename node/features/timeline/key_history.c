@@ -165,7 +165,7 @@ static void key_history_on_answer(void *ctx, int err, int status,
         pbt__history_response__free_unpacked(theirs, NULL);
     }
     if (--h->pending_count == 0) {
-        api_release_peers(api_of(call));
+        api_release_peers(call);
         if (grpc_call_alive(call)) {
             key_history_reply(h);
         }

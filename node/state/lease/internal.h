@@ -41,6 +41,10 @@ struct lessor {
     struct lease_heap heap; /* all leases; empty when not primary */
     size_t checkpoint_at;   /* slot where lease_checkpoints_due() continues */
     bool primary;
+    uint64_t grace_ms;
+    /* Leases whose TTL ended before this time stay expired if the grace period
+     * grows. */
+    uint64_t expired_until_ms;
     struct lease_stats stats;
 };
 

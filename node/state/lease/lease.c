@@ -218,6 +218,19 @@ void lease_demote(struct lessor *l)
     l->primary = false;
 }
 
+/* A lease has expired if its TTL ended before the time that this returns. */
+static uint64_t lease_horizon_ms(const struct lessor *l, uint64_t now_ms)
+{
+    return now_ms > l->expired_until_ms + l->grace_ms ? now_ms - l->grace_ms
+                                                      : l->expired_until_ms;
+}
+
+void lease_set_grace(struct lessor *l, uint64_t now_ms, uint64_t grace_ms)
+{
+    l->expired_until_ms = lease_horizon_ms(l, now_ms);
+    l->grace_ms = grace_ms;
+}
+
 int lease_renew(struct lessor *l, int64_t id, uint64_t now_ms,
                 int64_t *ret_ttl_s, bool *ret_checkpoint)
 {
@@ -228,7 +241,7 @@ int lease_renew(struct lessor *l, int64_t id, uint64_t now_ms,
     if (!lease) {
         return ERR_LEASE_NOT_FOUND;
     }
-    if (lease->expiry_ms < now_ms) {
+    if (lease->expiry_ms < lease_horizon_ms(l, now_ms)) {
         return ERR_AGAIN;
     }
     *ret_checkpoint = lease->remaining_s > 0;
@@ -243,14 +256,15 @@ size_t lease_expired(struct lessor *l, uint64_t now_ms, int64_t *ret_ids,
                      size_t capacity)
 {
     size_t count = 0;
+    uint64_t horizon_ms = lease_horizon_ms(l, now_ms);
     while (count < capacity && l->heap.count > 0) {
         struct lease *lease = l->heap.slots[0];
-        if (lease->due_ms >= now_ms) {
+        if (lease->due_ms >= horizon_ms) {
             break;
         }
         ret_ids[count++] = lease->id;
         l->stats.expired_total += lease->due_ms == lease->expiry_ms;
-        lease->due_ms = now_ms + l->config.retry_ms;
+        lease->due_ms = horizon_ms + l->config.retry_ms;
         if (!HAS_BUG(LEASE_MISPLACED)) {
             lease_heap_moved(&l->heap, lease);
         }
@@ -261,7 +275,8 @@ size_t lease_expired(struct lessor *l, uint64_t now_ms, int64_t *ret_ids,
 bool lease_has_expired(const struct lessor *l, int64_t id, uint64_t now_ms)
 {
     const struct lease *lease = lease_find(l, id);
-    return l->primary && lease && lease->expiry_ms < now_ms;
+    return l->primary && lease &&
+           lease->expiry_ms < lease_horizon_ms(l, now_ms);
 }
 
 int lease_get(const struct lessor *l, int64_t id, uint64_t now_ms,

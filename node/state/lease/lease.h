@@ -88,6 +88,9 @@ uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each);
  * or the remaining TTL of its last checkpoint. */
 void lease_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms);
 void lease_demote(struct lessor *l);
+/* Leases expire this long after their TTL has ended, and can be renewed until
+ * then. A lease that has expired stays so. */
+void lease_set_grace(struct lessor *l, uint64_t now_ms, uint64_t grace_ms);
 bool lease_is_primary(const struct lessor *l);
 /* Restarts the TTL. ERR_NOT_LEADER; ERR_LEASE_NOT_FOUND; ERR_AGAIN: the lease
  * has expired and is about to be revoked. *ret_checkpoint: the last checkpoint

@@ -292,6 +292,58 @@ static void a_renewal_waits_only_for_entries_that_change_its_lease(void **state)
     assert_int_equal(fake.api->unapplied.leases.capacity, 0);
 }
 
+/* Ticks until the lease has expired. Returns how long that took. */
+static uint64_t tick_until_expired(int64_t id, void (*each_tick)(void))
+{
+    uint64_t began_ms = fake.now_ms;
+    while (!lease_has_expired(fake.lessor, id, fake.now_ms)) {
+        assert_true(fake.now_ms - began_ms < 60000);
+        each_tick();
+        tick(100);
+    }
+    return fake.now_ms - began_ms;
+}
+
+static void stand_still(void)
+{
+}
+
+static void stay_five_ticks_behind(void)
+{
+    fake.status.applied = ++fake.status.commit - 5;
+}
+
+static void a_waiting_renewal_does_not_lose_its_lease(void **state)
+{
+    struct grpc_call c;
+    tick(0);
+    grant(5, 2);
+    grant(6, 2);
+    fake.status.commit++;
+    stream_begin(&c, "/etcdserverpb.Lease/LeaseKeepAlive");
+    keep(&c, 5);
+    for (int i = 0; i < 40; i++) {
+        tick(100);
+    }
+    fake.status.applied++;
+    tick(100);
+    confirm_reads(0);
+    kept(&c, 0, 5, 2);
+    assert_in_range(tick_until_expired(6, stand_still), 500, 1000);
+    call_end(&c);
+}
+
+static void a_leader_that_stays_behind_expires_leases(void **state)
+{
+    tick(0);
+    grant(5, 2);
+    grant(6, 20);
+    fake.status.commit += 5;
+    assert_in_range(tick_until_expired(5, stay_five_ticks_behind), 2400, 3100);
+    uint64_t ms = tick_until_expired(6, stand_still);
+    assert_in_range(ms - fake.api->config.request_timeout_ms, 17000, 18000);
+}
+
 /* The seconds that a lease has left when another leader takes over. */
 static int64_t left_at_next_leader(int64_t id)
 {
@@ -344,9 +396,15 @@ static void renewed_while_a_checkpoint_is_under_way(void **state)
     tick(0);
     grant(5, 1000);
     tick(400000);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    /* A short lease is never part of a checkpoint. */
+    int64_t ttl_s;
+    assert_int_equal(lease_grant(fake.lessor, 6, 60, fake.now_ms, &ttl_s), 0);
     stream_begin(&c, "/etcdserverpb.Lease/LeaseKeepAlive");
+    keep(&c, 6);
     keep(&c, 5);
     confirm_reads(0);
+    assert_int_equal(c.count, 1);
     commit_all();
     assert_int_equal(left_at_next_leader(5), 1000);
     call_end(&c);
@@ -494,6 +552,8 @@ int main(void)
         TEST(forwarded_renewals),
         TEST(keepalive_leader),
         TEST(a_renewal_waits_only_for_entries_that_change_its_lease),
+        TEST(a_waiting_renewal_does_not_lose_its_lease),
+        TEST(a_leader_that_stays_behind_expires_leases),
         TEST(keepalive_wait_is_bounded),
         TEST(keepalive_deposed),
         TEST(deposed_it_ends_no_lease),

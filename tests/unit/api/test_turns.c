@@ -1013,12 +1013,15 @@ static void forwarded_renewals_take_turns(void **state)
             call_pb(&calls[i], &k);
         }
     }
-    assert_int_equal(fake.forwarded_count, API_FORWARDS_MAX);
+    /* The second tenant does not wait for the first one's slots. */
+    api_later_fire(fake.api);
+    assert_int_equal(fake.forwarded_count, API_FORWARDS_MAX + 8);
+    assert_int_equal(fake.forwarded, CALLS - 1 + 7);
     for (int i = 0; i < fake.forwarded_count; i++) {
         fake_renewed(i, 0, 1);
         api_later_fire(fake.api);
-        assert_true(i != 1 || fake.forwarded == CALLS - 1);
-        assert_in_range(fake.forwarded_count - i - 1, 0, API_FORWARDS_MAX);
+        assert_true(i != 9 || fake.forwarded == CALLS - 1 + 8);
+        assert_in_range(fake.forwarded_count - i - 1, 0, API_FORWARDS_MAX + 8);
     }
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(calls[i].count, 10);
@@ -1090,8 +1093,9 @@ static void forwarded_times_to_live_take_turns(void **state)
     lease_demote(fake.lessor);
     fake.status.role = RAFT_FOLLOWER;
     fake.api->config.callbacks.forward_timetolive = pass_ttl;
-    for (int i = 0; i < API_FORWARDS_MAX - API_QUERIES_MAX; i++) {
-        api_slot_take(fake.api, API_NEEDS_FORWARD);
+    struct api_tenant *others = api_tenant_get(fake.api, slice_str("c"), false);
+    for (int i = 0; i < API_FORWARDS_MAX * 5 / 4 - API_QUERIES_MAX; i++) {
+        api_slot_take(fake.api, others, API_NEEDS_FORWARD);
     }
     check_passed_requests("/etcdserverpb.Lease/LeaseTimeToLive", &q);
 }

@@ -82,6 +82,28 @@ static void expiry_renewal_retry(void **state)
     lease_free(l);
 }
 
+static void a_grace_period_revives_no_lease(void **state)
+{
+    struct lessor *l = fresh();
+    int64_t ids[2], ttl;
+    bool checkpoint;
+    lease_promote(l, 1000, 0);
+    grant(l, 1, 2, 1000);
+    grant(l, 2, 5, 1000);
+    grant(l, 3, 5, 1000);
+    lease_set_grace(l, 4000, 3000);
+    assert_int_equal(lease_renew(l, 1, 4000, &ttl, &checkpoint), ERR_AGAIN);
+    assert_int_equal(lease_revoke(l, 1), 0);
+    assert_int_equal(lease_expired(l, 9000, ids, 2), 0);
+    assert_int_equal(lease_renew(l, 2, 9000, &ttl, &checkpoint), 0);
+    assert_false(lease_has_expired(l, 3, 9000));
+    assert_int_equal(lease_expired(l, 9001, ids, 2), 1);
+    assert_int_equal(ids[0], 3);
+    lease_set_grace(l, 9001, 7000);
+    assert_true(lease_has_expired(l, 3, 9001));
+    lease_free(l);
+}
+
 static void remaining_is_truncated(void **state)
 {
     struct lessor *l = fresh();
@@ -349,6 +371,7 @@ int main(void)
         cmocka_unit_test(ttl_limits),
         cmocka_unit_test(follower_never_expires),
         cmocka_unit_test(expiry_renewal_retry),
+        cmocka_unit_test(a_grace_period_revives_no_lease),
         cmocka_unit_test(remaining_is_truncated),
         cmocka_unit_test(checkpoints),
         cmocka_unit_test(what_is_left_is_told_now_and_then),

@@ -426,6 +426,13 @@ static void an_early_read_needs_its_index_but_not_the_entries(void **state)
     replica_read_early(rig.r, &late.base, passes_below_100);
     answer_read_index(100);
     assert_int_equal(plain.calls + late.calls, 0);
+    m = from_leader(RAFT_MSG_HEARTBEAT);
+    m.from = THIRD;
+    m.term++;
+    replica_step(rig.r, &m);
+    pass();
+    assert_int_equal(late.err, ERR_LEADER_CHANGED);
+    assert_int_equal(plain.calls, 0);
     finish();
 }
 
