@@ -181,17 +181,22 @@ static void api_keepalive_read_done(struct replica_read *rd, int err)
     keepalive_run_queue(ka->stream);
 }
 
+/* If only the first renewals may pass, the others get a read of their own. */
 static bool keepalive_may_pass(struct replica_read *rd, uint64_t index)
 {
     struct keepalive *ka = container_of(rd, struct keepalive, read);
-    struct list *link = ka->queue.next;
-    for (uint32_t i = 0; i < ka->pending_confirmed; i++, link = link->next) {
-        const struct renewal *r = container_of(link, struct renewal, link);
-        if (!api_lease_is_settled(r->api, r->id, index)) {
-            return false;
+    uint32_t count = 0;
+    list_each(it, next, &ka->queue)
+    {
+        const struct renewal *r = container_of(it, struct renewal, link);
+        if (count == ka->pending_confirmed ||
+            !api_lease_is_settled(r->api, r->id, index)) {
+            break;
         }
+        count++;
     }
-    return true;
+    ka->pending_confirmed = count ? count : ka->pending_confirmed;
+    return count > 0;
 }
 
 /* The queue does not shrink until the read index is there. */

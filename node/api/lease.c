@@ -87,6 +87,30 @@ void api_lease_grant(struct grpc_call *call, struct slice message)
     lease_grant_propose(&g->base);
 }
 
+struct revoke_call {
+    struct api_call base;
+    struct apply_write write;
+};
+
+static bool lease_revoke_is_denied(const struct revoke_call *r)
+{
+    return api_authorize_lease(r->base.api, r->base.call,
+                               r->write.revoked_lease,
+                               AUTH_WRITE) == ERR_DENIED;
+}
+
+static void lease_revoke_after_read(struct api_call *c)
+{
+    const struct revoke_call *r = container_of(c, struct revoke_call, base);
+    if (lease_revoke_is_denied(r)) {
+        api_call_fail(c, ERR_DENIED);
+    } else {
+        api_write(c, &r->write, api_respond_applied);
+    }
+}
+
+/* A revocation without permission is kept out of the log, where it would delay
+ * the lease's renewals; see unapplied.c. */
 void api_lease_revoke(struct grpc_call *call, struct slice message)
 {
     uint64_t numbers[3] = {0};
@@ -94,10 +118,16 @@ void api_lease_revoke(struct grpc_call *call, struct slice message)
         api_fail_unmarshal(call);
         return;
     }
-    const struct apply_write w = {.revoked_lease =
-                                      (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
-                                  .message = message};
-    api_write(api_call_new(call), &w, api_respond_applied);
+    struct revoke_call *r = api_call_new_sized(call, sizeof *r);
+    r->write = (struct apply_write){
+        .revoked_lease = (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
+        .message = message};
+    if (lease_revoke_is_denied(r)) {
+        r->write.message = grpc_call_keep_message(call);
+        api_read(&r->base, lease_revoke_after_read);
+    } else {
+        api_write(&r->base, &r->write, api_respond_applied);
+    }
 }
 
 /* ---- time to live ---- */

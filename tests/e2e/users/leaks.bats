@@ -93,6 +93,25 @@ watching() {
     refused "user name is empty" ctl lease timetolive "$lease"
 }
 
+# In the log, it would delay the lease's renewals while the leader is behind.
+@test "a revocation without permission is not written to the log" {
+    cluster_init 1 --bcrypt-cost 4
+    cluster_start
+    local lease token before
+    lease=$(ctl lease grant 600 | cut -d' ' -f2)
+    ctl put secret 1 --lease "$lease"
+    add_people
+    token=$(curl -s "$(node_url 1)/v3/auth/authenticate" -d '{"name":"ann","password":"ann-canary"}' | jq -r .token)
+    post() { curl -s -H "Authorization: $token" "$(node_url 1)/v3/$1" -d "$2"; }
+    log_index() { post maintenance/status '{}' | jq -er .raftIndex; }
+    before=$(log_index)
+    for _ in {1..20}; do
+        has "$(post lease/revoke "{\"ID\":\"$((16#$lease))\"}")" "permission denied"
+    done
+    # The node may write a few entries of its own.
+    (($(log_index) - before < 20))
+}
+
 @test "members, open-ended watches and alarms need permission" {
     cluster_init 1 --bcrypt-cost 4
     cluster_start

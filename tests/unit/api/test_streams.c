@@ -253,6 +253,26 @@ static bool passes_proposals(int64_t id)
     return passes;
 }
 
+static void check_first_renewals_pass(int64_t settled, int64_t revoked)
+{
+    struct grpc_call c;
+    stream_begin(&c, "/etcdserverpb.Lease/LeaseKeepAlive");
+    keep(&c, settled);
+    keep(&c, settled);
+    keep(&c, revoked);
+    while (!list_empty(&fake.reads)) {
+        struct replica_read *rd =
+            container_of(fake.reads.next, struct replica_read, link);
+        if (!rd->may_pass(rd, fake.index + count_of(&fake.proposals))) {
+            break;
+        }
+        list_remove(&rd->link);
+        rd->done(rd, 0);
+    }
+    assert_int_equal(c.count, 2);
+    call_end(&c);
+}
+
 static void begin_revoke(struct grpc_call *c, int64_t id)
 {
     Pb__LeaseRevokeRequest q = PB__LEASE_REVOKE_REQUEST__INIT;
@@ -274,6 +294,7 @@ static void a_renewal_waits_only_for_entries_that_change_its_lease(void **state)
     assert_false(passes_proposals(5));
     assert_true(passes_proposals(6));
     assert_false(passes_proposals(8)); /* Its grant may be unapplied. */
+    check_first_renewals_pass(6, 5);
     begin_revoke(&revocations[1], 6);
     assert_false(passes_proposals(6));
     assert_true(passes_proposals(7));
