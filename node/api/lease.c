@@ -92,25 +92,44 @@ struct revoke_call {
     struct apply_write write;
 };
 
-static bool lease_revoke_is_denied(const struct revoke_call *r)
-{
-    return api_authorize_lease(r->base.api, r->base.call,
-                               r->write.revoked_lease,
-                               AUTH_WRITE) == ERR_DENIED;
-}
-
 static void lease_revoke_after_read(struct api_call *c)
 {
     const struct revoke_call *r = container_of(c, struct revoke_call, base);
-    if (lease_revoke_is_denied(r)) {
-        api_call_fail(c, ERR_DENIED);
+    c->failed = NULL;
+    int err = api_authorize_lease(c->api, c->call, r->write.revoked_lease,
+                                  AUTH_WRITE);
+    if (err) {
+        api_call_fail(c, err);
     } else {
         api_write(c, &r->write, api_respond_applied);
     }
 }
 
+static void lease_revoke_read(struct api_call *c)
+{
+    api_read(c, lease_revoke_after_read);
+}
+
+static void lease_revoke_read_failed(struct api_call *c, int err)
+{
+    if (err == ERR_LEADER_CHANGED) {
+        api_call_await(c, API_NEEDS_TIME, lease_revoke_read);
+    } else {
+        api_fail(c->call, err);
+    }
+}
+
+static bool lease_caller_is_restricted(struct api *a,
+                                       const struct grpc_call *call)
+{
+    struct auth_caller who;
+    return auth_is_on(a->tenants.auth) && api_get_caller(a, call, &who) == 0 &&
+           auth_check_admin(a->tenants.auth, &who) != 0;
+}
+
 /* A revocation without permission is kept out of the log, where it would delay
- * the lease's renewals; see unapplied.c. */
+ * the lease's renewals (unapplied.c). The check needs the lease's current keys.
+ */
 void api_lease_revoke(struct grpc_call *call, struct slice message)
 {
     uint64_t numbers[3] = {0};
@@ -122,9 +141,10 @@ void api_lease_revoke(struct grpc_call *call, struct slice message)
     r->write = (struct apply_write){
         .revoked_lease = (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
         .message = message};
-    if (lease_revoke_is_denied(r)) {
+    if (lease_caller_is_restricted(api_of(call), call)) {
         r->write.message = grpc_call_keep_message(call);
-        api_read(&r->base, lease_revoke_after_read);
+        r->base.failed = lease_revoke_read_failed;
+        lease_revoke_read(&r->base);
     } else {
         api_write(&r->base, &r->write, api_respond_applied);
     }

@@ -95,7 +95,8 @@ watching() {
 
 # In the log, it would delay the lease's renewals while the leader is behind.
 @test "a revocation without permission is not written to the log" {
-    cluster_init 1 --bcrypt-cost 4
+    head -c 32 /dev/urandom | base64 >secret
+    cluster_init 1 --bcrypt-cost 4 --auth-token "jwt,sign-method=HS256,priv-key=$PWD/secret"
     cluster_start
     local lease token before
     lease=$(ctl lease grant 600 | cut -d' ' -f2)
@@ -104,12 +105,17 @@ watching() {
     token=$(curl -s "$(node_url 1)/v3/auth/authenticate" -d '{"name":"ann","password":"ann-canary"}' | jq -r .token)
     post() { curl -s -H "Authorization: $token" "$(node_url 1)/v3/$1" -d "$2"; }
     log_index() { post maintenance/status '{}' | jq -er .raftIndex; }
-    before=$(log_index)
-    for _ in {1..20}; do
-        has "$(post lease/revoke "{\"ID\":\"$((16#$lease))\"}")" "permission denied"
-    done
-    # The node may write a few entries of its own.
-    (($(log_index) - before < 20))
+    check_rejections() { # TEXT
+        before=$(log_index)
+        for _ in {1..20}; do
+            has "$(post lease/revoke "{\"ID\":\"$((16#$lease))\"}")" "$1"
+        done
+        # The node may write a few entries of its own.
+        (($(log_index) - before < 20))
+    }
+    check_rejections "permission denied"
+    as_root role add other
+    check_rejections "revision of auth store is old"
 }
 
 @test "members, open-ended watches and alarms need permission" {
