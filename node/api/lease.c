@@ -119,17 +119,24 @@ static void lease_revoke_read_failed(struct api_call *c, int err)
     }
 }
 
-static bool lease_caller_is_restricted(struct api *a,
-                                       const struct grpc_call *call)
+/* A revocation without permission is kept out of the log, where it would delay
+ * the lease's renewals (unapplied.c). This member may be behind, so it can
+ * trust neither a denial nor a lease without keys before a read index. */
+static bool lease_revoke_needs_read(const struct revoke_call *r)
 {
+    struct api *a = r->base.api;
+    int64_t id = r->write.revoked_lease;
     struct auth_caller who;
-    return auth_is_on(a->tenants.auth) && api_get_caller(a, call, &who) == 0 &&
-           auth_check_admin(a->tenants.auth, &who) != 0;
+    struct slice key;
+    if (!auth_is_on(a->tenants.auth) ||
+        api_get_caller(a, r->base.call, &who) != 0 ||
+        auth_check_admin(a->tenants.auth, &who) == 0) {
+        return false;
+    }
+    return !lease_seek_key(a->config.lessor, id, slice_str(""), &key) ||
+           apply_check_lease(a->config.apply, &who, id, AUTH_WRITE) != 0;
 }
 
-/* A revocation without permission is kept out of the log, where it would delay
- * the lease's renewals (unapplied.c). The check needs the lease's current keys.
- */
 void api_lease_revoke(struct grpc_call *call, struct slice message)
 {
     uint64_t numbers[3] = {0};
@@ -141,7 +148,7 @@ void api_lease_revoke(struct grpc_call *call, struct slice message)
     r->write = (struct apply_write){
         .revoked_lease = (int64_t)numbers[LEASE_REVOKE_REQUEST_ID],
         .message = message};
-    if (lease_caller_is_restricted(api_of(call), call)) {
+    if (lease_revoke_needs_read(r)) {
         r->write.message = grpc_call_keep_message(call);
         r->base.failed = lease_revoke_read_failed;
         lease_revoke_read(&r->base);

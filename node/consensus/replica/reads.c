@@ -160,8 +160,8 @@ void replica_reads_expire(struct replica *r)
 
 /* Ends all reads that have no read index yet; an index remains valid when the
  * leader changes, but an early read is better repeated with the new leader.
- * ERR_CLOSED ends all reads. `done` may start a new read, which
- * is not affected. */
+ * ERR_CLOSED ends all reads. `done` may start a new read, which is not
+ * affected. */
 void replica_reads_fail(struct replica *r, int err)
 {
     struct list unbatched;

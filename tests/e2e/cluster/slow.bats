@@ -2,6 +2,7 @@
 # Slow disks, stalls and priorities. tests/unit/replica/test_slow.c checks the
 # durations in simulated time.
 load ../helper
+load ../users
 export ADAPTIVE=1
 
 setup() {
@@ -112,9 +113,9 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
     check_writers_wait 600000 1024
 }
 
-is_missing() { # NUMBER KEY
+is_missing() { # NUMBER KEY [FLAG...]
     local keys
-    keys=$(ctl_on "$1" get "$2" --keys-only) && [ -z "$keys" ]
+    keys=$(ctl_on "$1" get "${@:2}" --keys-only) && [ -z "$keys" ]
 }
 
 # Fails if leadership has moved in the meantime, which proves nothing.
@@ -141,6 +142,26 @@ keeps_leases_with_hung_log() {
     start_on_slow_disks
     wait_for 30 keeps_leases_with_hung_log
     rm "$DIR"/?.delay
+}
+
+@test "a user's revocation takes effect through a member that waits for its log" {
+    local slow fast lease token id url
+    start_on_slow_disks
+    fast=$(leader)
+    slow=$((fast % 3 + 1))
+    read -r id url < <(ctl member list | awk -F', ' -v name="m$fast" '$3 == name { print $1, $4 }')
+    add_people
+    lease=$(as_ann lease grant 600 | awk '{ print $2 }')
+    as_ann put app/lock 1 --lease "$lease"
+    token=$(curl -s "$(node_url "$slow")/v3/auth/authenticate" -d '{"name":"ann","password":"ann-canary"}' | jq -er .token)
+    echo 600000 >"$DIR/$slow.delay"
+    ctl_on "$fast" --user root:r00t-canary member update "$id" --peer-urls "$url"
+    is_revoked() {
+        curl -s -m 1 -H "Authorization: $token" "$(node_url "$slow")/v3/lease/revoke" -d "{\"ID\":\"$((16#$lease))\"}" || true
+        is_missing "$fast" app/lock --user ann:ann-canary
+    }
+    wait_for 15 is_revoked
+    rm "$DIR/$slow.delay"
 }
 
 # It sends no measurements, so only the leader knows that it falls behind.
