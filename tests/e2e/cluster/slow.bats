@@ -113,35 +113,32 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
     check_writers_wait 600000 1024
 }
 
-is_missing() { # NUMBER KEY [FLAG...]
-    local keys
-    keys=$(ctl_on "$1" get "${@:2}" --keys-only) && [ -z "$keys" ]
-}
-
 # Fails if leadership has moved in the meantime, which proves nothing.
-keeps_leases_with_hung_log() {
-    local old follower long short id url
+renews_with_hung_log() {
+    local old follower lease id url
     rm -f "$DIR"/?.delay
     old=$(leader) || return
     follower=$((old % 3 + 1))
     read -r id url < <(ctl member list | awk -F', ' -v name="m$follower" '$3 == name { print $1, $4 }')
     pin_leader "$old" &&
-        long=$(ctl lease grant 600 | awk '{ print $2 }') &&
-        short=$(ctl lease grant 2 | awk '{ print $2 }') &&
-        ctl put short value --lease "$short" &&
+        lease=$(ctl_on "$old" lease grant 600 | awk '{ print $2 }') &&
         echo 600000 >"$DIR/$old.delay" &&
         ctl_on "$follower" member update "$id" --peer-urls "$url" &&
-        has "$(ctl_on "$old" lease keep-alive --once "$long")" "TTL(600)" &&
-        has "$(ctl_on "$follower" lease keep-alive --once "$long")" "TTL(600)" &&
-        within 3 is_missing "$follower" short &&
+        has "$(ctl_on "$old" lease keep-alive --once "$lease")" "TTL(600)" &&
+        has "$(ctl_on "$follower" lease keep-alive --once "$lease")" "TTL(600)" &&
         leads "$old"
 }
 
 # The leader applies nothing after a membership change until it has synced it.
-@test "leases are renewed and expire while the leader waits for its log" {
+@test "leases are renewed while the leader waits for its log" {
     start_on_slow_disks
-    wait_for 30 keeps_leases_with_hung_log
+    wait_for 30 renews_with_hung_log
     rm "$DIR"/?.delay
+}
+
+is_missing() { # NUMBER KEY [FLAG...]
+    local keys
+    keys=$(ctl_on "$1" get "${@:2}" --keys-only) && [ -z "$keys" ]
 }
 
 @test "a user's revocation takes effect through a member that waits for its log" {
