@@ -183,7 +183,7 @@ void api_applied(struct api *a);
 
 /* Renews a lease on the leader; errors as of lease_renew(). ERR_BUSY: the
  * log holds a shorter remaining TTL, whose reset is proposed; call again when
- * entries are applied. The caller has confirmed leadership with replica_read().
+ * entries are applied. The caller has confirmed leadership with a read index.
  */
 int api_renew(struct api *a, int64_t lease, int64_t *ret_ttl_s);
 /* Returns true if the leader may renew the lease without first applying the

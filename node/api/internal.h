@@ -118,12 +118,13 @@ struct api_hooked {
         }                                                      \
     } while (0)
 
-/* The leases that the entries up to `searched_index` change; see unapplied.c.
- */
+/* Holds the leases that the entries up to `searched_index` will change; see
+ * unapplied.c. */
 struct api_unapplied {
     struct idmap leases;
     uint64_t searched_index;
-    /* The search starts over once this entry is applied. 0: none has begun. */
+    /* The search restarts once this entry is applied. It is 0 before a search.
+     */
     uint64_t restart_index;
 };
 

@@ -7,7 +7,8 @@
  * A deposed leader that was stopped or partitioned may not know of its
  * successor, which will expire the lease on its own schedule. So each renewal
  * waits for a read index (Raft dissertation, section 6.4); all renewals of a
- * pass share one. It need not be applied unless an entry changes the lease.
+ * pass share one. The log need not be applied up to that index unless an entry
+ * changes the lease.
  */
 #include <stdlib.h>
 
@@ -19,7 +20,7 @@ struct renewal {
     /* NULL: it ended while the request was forwarded. */
     struct api_stream *stream;
     struct api *api;
-    struct api_tenant *tenant; /* It holds the slot of a forwarded renewal. */
+    struct api_tenant *tenant; /* This tenant holds the forwarding slot. */
     struct api_wait wait;
     bool is_forwarded; /* the leader has been asked */
     /* The leader's response, which waits for those of earlier requests. */

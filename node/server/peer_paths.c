@@ -72,8 +72,8 @@ static void peer_paths_answer_renewal(struct peer_request *rq, int64_t id,
 
 /* Waits for a read index: then a majority has confirmed that this member leads,
  * and everything that another member may have returned to a client is applied
- * here, unless `may_pass` finds that it does not matter. Calls `done` with 0.
- */
+ * here, unless `may_pass` finds that the unapplied entries cannot affect the
+ * request. Calls `done` with 0. */
 static void peer_paths_read_index(struct node *n, struct peer_request *rq,
                                   int64_t id, bool keys,
                                   void (*done)(struct replica_read *, int),

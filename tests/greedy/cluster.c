@@ -13,7 +13,7 @@ struct node nodes[NODES_MAX];
 size_t node_count;
 static const char *delay_directory;
 static struct rng fault_rng;
-static uint64_t spare_delay_ms; /* This applies unless the disk hangs. */
+static uint64_t spare_delay_ms; /* A hung disk recovers to this delay. */
 static struct buf spare_update = BUF_INIT(SIZE_MAX);
 
 bool cluster_parse(char *urls, char *process_ids, const char *directory)

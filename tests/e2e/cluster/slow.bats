@@ -113,7 +113,7 @@ check_writers_wait() { # DELAY_MS MEMORY_MIB
     check_writers_wait 600000 1024
 }
 
-# Fails if leadership has moved in the meantime, which proves nothing.
+# Fails if leadership has moved, because the new leader may have served the renewals.
 renews_with_hung_log() {
     local old follower lease id url
     rm -f "$DIR"/?.delay

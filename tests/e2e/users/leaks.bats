@@ -93,7 +93,7 @@ watching() {
     refused "user name is empty" ctl lease timetolive "$lease"
 }
 
-# In the log, it would delay the lease's renewals while the leader is behind.
+# Such an entry would delay the lease's renewals while the leader is behind.
 @test "a revocation without permission is not written to the log" {
     head -c 32 /dev/urandom | base64 >secret
     cluster_init 1 --bcrypt-cost 4 --auth-token "jwt,sign-method=HS256,priv-key=$PWD/secret"

@@ -240,7 +240,7 @@ static void keepalive_leader(void **state)
     call_end(&c);
 }
 
-/* Whether a renewal could complete if all proposals were committed. */
+/* Returns true if a renewal may pass the proposals once they are committed. */
 static bool passes_proposals(int64_t id)
 {
     struct grpc_call c;
