@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather greedy soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -263,18 +263,28 @@ $(BUILD)/greedy: $(patsubst %.c,$(BUILD)/rel/%.o,$(wildcard tests/greedy/*.c)) $
 greedy: all $(BUILD)/greedy $(BUILD)/faults/slow_disk | packages-test
 	@BUILD=$(abspath $(BUILD)) tests/greedy/greedy.sh $(SEED) $(or $(TIME),60)
 
+# Compares cofre with etcd under memory limits; tests/parity/README.md lists the variables. With COFRE=path, cofre is not built.
+test-parity: $(if $(COFRE),,all)
+	@BUILD=$(BUILD) tests/parity/parity.sh $(if $(SHORT),short,full)
+lock-cost: $(if $(COFRE),,all)
+	@BUILD=$(BUILD) tests/parity/parity.sh lock-cost
+
 # Benchmark: programs and the script that runs them beside etcd.
 BENCH_METERED := $(addprefix $(BUILD)/bench/,beside calls connections fanout keepalive kubernetes large objects steady stream tenants)
 $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
 $(BUILD)/bench/kubernetes $(BUILD)/bench/objects: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact objects store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
-# Go verifies the modules with its checksum database.
+# The Go programs. Go verifies the modules with its checksum database. The Lock RPC's stubs are in etcd's server module.
+$(BUILD)/bench/client: private ETCD_MODULES := client
 $(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
+$(BUILD)/parity: private ETCD_MODULES := client server
+$(BUILD)/parity: $(wildcard tests/parity/*.go)
+$(BUILD)/bench/client $(BUILD)/parity:
 	$(SAY) GO $@
-	$(Q)mkdir -p $@.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
-	    { [ -f go.sum ] || { rm -f go.mod && go mod init bench && go get go.etcd.io/etcd/client/v3@v3.7.4; } 2>&1 | sed '/^go: \(added\|creating\|downloading\)/d'; } && \
-	    go build -trimpath -gcflags=all=-dwarf=false -o ../client . && go vet -trimpath -gcflags=all=-dwarf=false .
+	$(Q)mkdir -p $@.go && rm -f $@.go/*.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
+	    { [ -f go.sum ] || { rm -f go.mod && go mod init $(@F) && go get $(ETCD_MODULES:%=go.etcd.io/etcd/%/v3@v3.7.4); } 2>&1 | sed '/^go: \(added\|creating\|downloading\|to add\)/d; /go mod tidy/d'; } && \
+	    go vet -trimpath -gcflags=all=-dwarf=false . && go build -trimpath -gcflags=all=-dwarf=false -o ../$(@F) .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/floor: $(BUILD)/rel/tests/bench/floor_peers.o
