@@ -101,11 +101,12 @@ suite_flips() { make -s flips; }
 suite_crash() { make -s crash FAULTS=200; }
 suite_instructions() { make -s instructions; }
 suite_system-calls() { make -s system-calls; }
-# The benchmark's Go client: its format, go vet, and that it compiles.
+# The Go programs: their format, go vet, and that they compile.
 suite_go() {
     if ! command -v go >/dev/null; then
         echo "left out: all, because go is not installed"
-    elif ! gofmt -l tests/bench/client | grep . && make -s "${BUILD#"$PWD"/}/bench/client"; then
+    elif ! gofmt -l tests/bench/client tests/parity | grep . &&
+        make -s "${BUILD#"$PWD"/}"/{bench/client,parity}; then
         echo "go: 1 passed, 0 failed"
     else
         return 1
@@ -126,6 +127,7 @@ suite_greedy-cluster() {
         echo "left out: all, because the kernel has no seccomp notifications"
     fi
 }
+suite_parity() { ROWS='' tests/parity/parity.sh short; }
 suite_arm64() {
     if [[ ${SYSTEMS:-1} == 0 ]]; then
         echo "left out: all, which \`make proof\` runs"
@@ -344,11 +346,11 @@ proof)
     [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
     lane 8500 weather conformance diff tls tsan instructions system-calls go greedy \
-        greedy-cluster &
+        greedy-cluster parity &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions system-calls go greedy greedy-cluster e2e
+        tls tsan instructions system-calls go greedy greedy-cluster parity e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2
