@@ -48,17 +48,28 @@ static uint64_t machine_group_cpus(const char *path)
 /* Bytes of memory that a control group may use; UINT64_MAX: no limit. */
 static uint64_t machine_group_memory(const char *path)
 {
-    int64_t bytes[2] = {0, 0};
-    if (machine_read_numbers("/sys/fs/cgroup", path, "memory.max", bytes) < 1) {
-        machine_read_numbers("/sys/fs/cgroup/memory", path,
-                             "memory.limit_in_bytes", bytes);
+    /* Above memory.high, the kernel throttles a process to a standstill. */
+    static const char *const files[][2] = {
+        {"/sys/fs/cgroup", "memory.max"},
+        {"/sys/fs/cgroup", "memory.high"},
+        {"/sys/fs/cgroup/memory", "memory.limit_in_bytes"}, /* version 1 */
+    };
+    uint64_t lowest = UINT64_MAX;
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        int64_t bytes[2] = {0, 0};
+        machine_read_numbers(files[i][0], path, files[i][1], bytes);
+        if (bytes[0] > 0 && (uint64_t)bytes[0] < lowest) {
+            lowest = (uint64_t)bytes[0];
+        }
     }
-    return bytes[0] > 0 ? (uint64_t)bytes[0] : UINT64_MAX;
+    return lowest;
 }
 
-/* The lowest limit of this process' control groups. A container sees its own
- * group as the root; the group of a systemd service has a path. */
-static uint64_t machine_lowest_limit(uint64_t (*limit_of)(const char *path))
+/* The lowest limit of this process's control groups and their ancestors. A
+ * container sees its own group as the root; the group of a systemd service has
+ * a path. */
+static uint64_t machine_lowest_limit(uint64_t (*limit_of)(const char *path),
+                                     const char *controller)
 {
     uint64_t lowest = limit_of("");
     char line[GROUP_PATH_MAX];
@@ -66,8 +77,14 @@ static uint64_t machine_lowest_limit(uint64_t (*limit_of)(const char *path))
     while (f && fgets(line, sizeof line, f)) {
         char *path = strchr(line, '/');
         line[strcspn(line, "\n")] = '\0';
-        uint64_t own = path ? limit_of(path) : lowest;
-        lowest = own < lowest ? own : lowest;
+        /* In version 1, each controller has a hierarchy of its own. */
+        const char *name = strstr(line, controller);
+        bool applies =
+            path && (strncmp(line, "0::", 3) == 0 || (name && name < path));
+        for (; applies && *path; *strrchr(path, '/') = '\0') {
+            uint64_t limit = limit_of(path);
+            lowest = limit < lowest ? limit : lowest;
+        }
     }
     if (f) {
         fclose(f);
@@ -83,7 +100,7 @@ size_t machine_page_bytes(void)
 uint64_t machine_memory_bytes(void)
 {
     uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * machine_page_bytes();
-    uint64_t group = machine_lowest_limit(machine_group_memory);
+    uint64_t group = machine_lowest_limit(machine_group_memory, "memory");
     struct rlimit data;
     bytes = group < bytes ? group : bytes;
     /* `ulimit -d` counts address space. One live block keeps the heap at its
@@ -95,7 +112,7 @@ uint64_t machine_memory_bytes(void)
 
 uint64_t machine_cpu_limit(void)
 {
-    return machine_lowest_limit(machine_group_cpus);
+    return machine_lowest_limit(machine_group_cpus, "cpu");
 }
 
 double machine_start_time_s(pid_t process)
