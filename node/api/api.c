@@ -127,6 +127,7 @@ void api_store_replaced(struct api *a)
 {
     encode_ids(a);
     api_follow_rights(a);
+    api_tenants_follow_limits(a);
     api_later(a);
 }
 
@@ -199,6 +200,7 @@ void api_tick(struct api *a, uint64_t now_ms)
 
 void api_applied(struct api *a)
 {
+    api_tenants_follow_limits(a);
     api_room_renew(a);
     api_space_count(a);
     api_turns_wake_proposals(a);

@@ -87,8 +87,11 @@ struct api_config {
     uint64_t quota_bytes; /* 0: no quota */
     uint32_t request_bytes_max;
     uint32_t txn_ops_max;
-    /* The most work that one write may cause, in the unit of mvcc_work(). */
+    /* The work of the writes that may be pending together, in the unit of
+     * mvcc_work(). A heavier write is applied alone, or rejected if the member
+     * is strict (base/unread.h). */
     uint64_t write_work_max;
+    bool has_write_limit;  /* The operator has set `write_work_max`. */
     uint64_t memory_bytes; /* the memory of the process; 0: unknown */
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
@@ -154,6 +157,9 @@ void api_ended(struct api *a, struct grpc_call *call, enum grpc_code code);
 bool api_may_copy(struct grpc_call *call, size_t bytes);
 void api_grown(struct grpc_call *call);
 void api_released(struct api *a, const struct grpc_charge *charge);
+/* False: the next committed entry has to wait for memory that responses hold.
+ */
+bool api_can_apply(struct api *a);
 /* Call before an entry is applied and p->done runs; `e` is borrowed until then.
  * `p` NULL: no proposal on this member waits for the entry. */
 void api_applying(struct api *a, const struct raft_entry *e,

@@ -223,6 +223,7 @@ static int api_call_prepare(struct api *a, struct replica_proposal *p,
     err = err ? err : api_check_reserved(a, &who, field, message);
     if (err == 0 && field == ENTRY_LEASE_GRANT && call) {
         err = api_tenant_check_lease(a, call, &who);
+        err = err ? err : api_memory_check_leases(a);
     }
     if (err) {
         return err;
@@ -248,7 +249,12 @@ void api_applying(struct api *a, const struct raft_entry *e,
 {
     if (p && p->out && e->type == RAFT_ENTRY_NORMAL) {
         struct apply_out *out = p->out;
-        out->body.max = api_body_bytes_max(a->config.unread);
+        const struct api_call *c =
+            p->done == api_call_proposal_done
+                ? container_of(p, struct api_call, proposal)
+                : NULL;
+        out->body.max = api_body_bytes_max(a->config.unread,
+                                           c ? c->reserved.response_bytes : 0);
     }
     if (p && p->done == api_call_proposal_done) {
         a->applying = e->index;

@@ -2,8 +2,6 @@
  * Limits the memory of a tenant's open calls: their requests, and what the
  * methods keep while they wait. Responses count as unread (room.c).
  */
-#include <inttypes.h>
-
 #include "internal.h"
 
 enum {
@@ -31,29 +29,50 @@ static void api_charge_add(struct grpc_call *call, uint64_t bytes)
     api_of(call)->tenants.call_bytes += bytes;
 }
 
-int api_charge(struct grpc_call *call, uint64_t bytes)
+static uint64_t api_charge_budget(const struct api *a,
+                                  const struct api_tenant *t, bool is_small)
 {
-    struct api *a = api_of(call);
-    struct grpc_charge *charge = grpc_call_charge(call);
-    struct api_tenant *t = charge->account;
-    uint64_t max = a->config.unread ? (uint64_t)a->config.unread->max : 0;
-    bool is_small = charge->bytes + bytes <= SMALL_CALL_BYTES;
+    uint64_t max = (uint64_t)a->config.unread->max;
     if (a->tenants.call_bytes > 2 * max) {
         max /= CROWDED_DIVISOR;
     } else if (t->call_bytes > max / CROWDED_DIVISOR &&
                unread_is_full(a->config.unread)) {
         max /= is_small ? FULL_DIVISOR : CROWDED_DIVISOR;
     }
-    max += is_small ? max / 2 : 0;
-    if (max && t->call_bytes - charge->bytes > max) {
+    return max + (is_small ? max / 2 : 0);
+}
+
+static bool api_charge_fits(struct grpc_call *call, uint64_t bytes)
+{
+    const struct api *a = api_of(call);
+    const struct grpc_charge *charge = grpc_call_charge(call);
+    const struct api_tenant *t = charge->account;
+    bool is_small = charge->bytes + bytes <= SMALL_CALL_BYTES;
+    uint64_t own = t->call_bytes - charge->bytes;
+    enum unread_use use = grpc_call_method(call)->kind == GRPC_BIDI_STREAM
+                              ? UNREAD_LASTING
+                          : is_small ? UNREAD_SMALL_REQUEST
+                                     : UNREAD_LARGE_REQUEST;
+    /* Without budgets, the large calls of many tenants can add up. */
+    uint64_t used = is_small || api_is_strict(a)
+                        ? own
+                        : a->tenants.call_bytes - charge->bytes;
+    return unread_allows(a->config.unread, use, used,
+                         own <= api_charge_budget(a, t, is_small));
+}
+
+int api_charge(struct grpc_call *call, uint64_t bytes)
+{
+    struct api *a = api_of(call);
+    uint64_t max = a->config.unread ? (uint64_t)a->config.unread->max : 0;
+    if (max && a->tenants.call_bytes > max / CROWDED_DIVISOR &&
+        !api_charge_fits(call, bytes)) {
+        const struct api_tenant *t = api_charged_tenant(call);
         struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);
         buf_append_str(text, "the in-flight requests of ");
         api_tenant_quote(text, t->name);
-        buf_printf(
-            text,
-            " use more than %" PRIu64
-            " bytes of memory; send fewer or smaller concurrent requests",
-            max);
+        buf_append_str(text, " use all the memory that is available to them; "
+                             "send fewer or smaller concurrent requests");
         return API_OVER_LIMIT;
     }
     api_charge_add(call, bytes);

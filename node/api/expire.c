@@ -132,7 +132,7 @@ void api_expire_adjust_grace(struct api *a)
 {
     struct api_grace *g = &a->grace;
     const struct raft_status *s = replica_status(a->config.replica);
-    uint64_t now_ms = api_now_ms(a), elapsed_ms = now_ms - g->tick_ms;
+    uint64_t now_ms = api_clock_ms(a), elapsed_ms = now_ms - g->tick_ms;
     if (g->tick_ms == 0 || !lease_is_primary(a->config.lessor) ||
         s->applied >= s->commit) {
         g->applied_ms = g->index_ms = now_ms;
@@ -150,6 +150,21 @@ void api_expire_adjust_grace(struct api *a)
     g->period_ms = period_ms < timeout_ms ? period_ms : timeout_ms;
     g->tick_ms = now_ms;
     lease_set_grace(a->config.lessor, now_ms, g->period_ms);
+}
+
+/* Renewals have waited in the sockets during the step, so its time is added to
+ * the grace period. */
+void api_expire_excuse_step(struct api *a, uint64_t work)
+{
+    enum { LONG_STEP_WORK = 4 * API_PASS_WORK_MAX };
+    struct api_grace *g = &a->grace;
+    if (work < LONG_STEP_WORK || g->tick_ms == 0) {
+        return;
+    }
+    uint64_t now_ms = api_clock_ms(a);
+    g->period_ms += now_ms - g->tick_ms;
+    lease_set_grace(a->config.lessor, g->tick_ms, g->period_ms);
+    g->tick_ms = now_ms;
 }
 
 void api_expire_leases(struct api *a)

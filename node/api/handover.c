@@ -88,6 +88,10 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
         err = err ? err : api_handover_respond(call, w);
         if (err) { /* not api_fail(): only the loop may access struct api */
             struct api_status status = api_status_of(err);
+            if (err == ERR_TOO_LARGE) {
+                unread_refuse(r->parts.unread, REFUSAL_MEMORY, slice_str(""),
+                              status.text);
+            }
             grpc_finish(call, status.code, status.text);
         }
         api_ranges_release(r);

@@ -409,7 +409,8 @@ void api_catch_up(struct api_stream *s);
 void api_history_end(struct api_stream *s);
 
 /* ---- watch.c ---- */
-/* Whether a watcher may keep a key of this size. API_WATCH_KEYS_TOO_LARGE. */
+/* Whether a watcher may keep a key of this size. API_WATCH_KEYS_TOO_LARGE,
+ * API_NO_MEMORY. */
 int api_watch_check_size(const struct api *a, size_t size);
 enum { API_WATCH_HEAD_BYTES_MAX = 256 }; /* fits the longest cancel_reason */
 /* Encodes the fields between header and events. */
@@ -454,6 +455,9 @@ uint64_t api_new_member_id(const struct member *m);
 
 /* ---- expire.c ---- */
 void api_expire_adjust_grace(struct api *a);
+/* Call after a step that may have blocked the loop, with the work it has done.
+ */
+void api_expire_excuse_step(struct api *a, uint64_t work);
 void api_expire_leases(struct api *a);
 void api_expire_stop(struct api *a);
 

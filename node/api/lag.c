@@ -69,7 +69,10 @@ bool api_lag_admits_entry(struct api_call *c, size_t bytes)
     }
     uint64_t *sum = &api_charged_tenant(c->call)->writes.lag_bytes;
     uint64_t after = *sum + bytes + sizeof(struct raft_entry);
-    if (after > api_write_light_work(a) / 2) {
+    /* The lagging member has to keep the entries in its memory. */
+    uint64_t limit = api_is_strict(a) ? api_write_light_work(a) / 2
+                                      : a->config.write_work_max / 4;
+    if (after > limit) {
         return false;
     }
     *sum = after;

@@ -72,7 +72,9 @@ int api_parts_count(struct api_parts *p, size_t other_bytes)
     size_t bytes = p->size + other_bytes;
     unread_count_read(p->unread, (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
-    return bytes > API_RESPONSE_BYTES_MIN && unread_left(p->unread) < 0
+    return bytes > API_RESPONSE_BYTES_MIN && unread_left(p->unread) < 0 &&
+                   (unread_is_strict(p->unread) ||
+                    unread_free_bytes(p->unread, 0) < 0)
                ? ERR_TOO_LARGE
                : 0;
 }
@@ -88,12 +90,13 @@ int api_parts_charge(struct api_parts *p, struct grpc_call *call,
     return more ? api_charge(call, more) : 0;
 }
 
-size_t api_body_bytes_max(const struct unread *u)
+size_t api_body_bytes_max(const struct unread *u, uint64_t promised)
 {
     int64_t half = unread_left(u) / 2;
-    return half < API_RESPONSE_BYTES_MIN ? API_RESPONSE_BYTES_MIN
-           : half > APPLY_BODY_BYTES_MAX ? APPLY_BODY_BYTES_MAX
-                                         : (size_t)half;
+    uint64_t bytes =
+        promised + (half < API_RESPONSE_BYTES_MIN ? API_RESPONSE_BYTES_MIN
+                                                  : (uint64_t)half);
+    return bytes < APPLY_BODY_BYTES_MAX ? bytes : APPLY_BODY_BYTES_MAX;
 }
 
 int api_parts_step(struct mvcc *m, struct api_parts *p,

@@ -48,8 +48,9 @@ int api_parts_count(struct api_parts *p, size_t other_bytes);
  * memory short between their slices. Returns 0 or API_OVER_LIMIT. */
 int api_parts_charge(struct api_parts *p, struct grpc_call *call,
                      size_t *charged_bytes);
-/* The limit of a response that is made in one buffer, and then copied. */
-size_t api_body_bytes_max(const struct unread *u);
+/* The limit of a response that is made in one buffer, and then copied.
+ * `promised` bytes have been set aside for it. */
+size_t api_body_bytes_max(const struct unread *u, uint64_t promised);
 void api_parts_release(struct api_parts *p);
 /* Sends header, parts and body as the response of a unary call.
  * ERR_TOO_LARGE. */

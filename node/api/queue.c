@@ -15,15 +15,10 @@ struct queue_search {
     bool oldest;
     int64_t best; /* create revision; 0: none found */
     struct buf key;
-    const struct mvcc *mvcc;
-    uint64_t end_work; /* the mvcc_work() at which the search is given up */
+    /* Only existing keys count, so that a lock works whatever its history is.
+     */
+    uint64_t work, work_max;
 };
-
-static bool api_queue_may_go_on(void *ctx, struct slice key)
-{
-    const struct queue_search *l = ctx;
-    return mvcc_work(l->mvcc) < l->end_work;
-}
 
 static bool api_queue_visit(void *ctx, const struct mvcc_kv *kv)
 {
@@ -35,7 +30,8 @@ static bool api_queue_visit(void *ctx, const struct mvcc_kv *kv)
         l->key.size = 0;
         buf_append_slice(&l->key, kv->key);
     }
-    return api_queue_may_go_on(l, kv->key);
+    l->work += MVCC_ROW_WORK + kv->key.size;
+    return l->work < l->work_max;
 }
 
 /* The range_end of the prefix: '0' follows '/'. */
@@ -60,24 +56,21 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
                      bool oldest, struct mvcc_kv *ret_kv)
 {
     uint8_t *end = mem_alloc(prefix.size);
-    struct mvcc_range range = {.key = prefix,
-                               .end = api_queue_end_of(prefix, end),
-                               .keys_only = true,
-                               .skip = api_queue_may_go_on};
-    uint64_t limit = a->config.write_work_max;
+    struct mvcc_range range = {
+        .key = prefix, .end = api_queue_end_of(prefix, end), .keys_only = true};
+    uint64_t limit = api_is_strict(a) ? a->config.write_work_max : UINT64_MAX;
     struct queue_search l = {.max = max,
                              .oldest = oldest,
                              .key = BUF_INIT(SIZE_MAX),
-                             .mvcc = *a->mvcc,
-                             .end_work = mvcc_work(*a->mvcc) + limit};
+                             .work_max = limit};
     mvcc_note_range(*a->mvcc);
     int err = mvcc_range(*a->mvcc, &range, api_queue_visit, &l, NULL);
     free(end);
-    if (err == 0 && mvcc_work(*a->mvcc) >= l.end_work) {
+    if (err == 0 && l.work >= limit) {
         buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
                    "the keys under this lock or election name exceed %" PRIu64
                    " bytes (--max-write-work-bytes); use a name that no other "
-                   "keys share as a prefix, or compact the history",
+                   "keys share as a prefix",
                    limit);
         err = API_OVER_LIMIT;
     }

@@ -165,7 +165,7 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
     }
     if (!s->is_read) {
         /* Memory may have been freed while the stream waited. */
-        size_t max = api_body_bytes_max(s->parts.unread);
+        size_t max = api_body_bytes_max(s->parts.unread, 0);
         s->sorted.max = max > s->sorted.max ? max : s->sorted.max;
         err = apply_range_step(m, &s->job, &s->sorted);
         s->is_read = err == 0 && s->job.done;

@@ -218,6 +218,14 @@ static void api_read_finish(struct read_call *r, int err)
     buf_release(&own);
 }
 
+/* The gateway converts a response in one step, which delays other tenants. */
+static bool api_read_exceeds_http_budget(const struct read_call *r)
+{
+    const struct unread *u = r->ranges.parts.unread;
+    return grpc_call_is_local(r->base.call) && u && u->max &&
+           unread_is_strict(u) && r->ranges.parts.size > (uint64_t)u->max / 2;
+}
+
 /* True: the call has its response, waits for memory, or an I/O thread has taken
  * it over. */
 static bool api_read_next_slice(struct read_call *r)
@@ -249,8 +257,7 @@ static bool api_read_next_slice(struct read_call *r)
         api_read_take_revision(r);
         return false;
     }
-    if (err == 0 && ranges->parts.size &&
-        ranges->parts.size > grpc_call_response_bytes_max(call)) {
+    if (err == 0 && ranges->parts.size && api_read_exceeds_http_budget(r)) {
         err = API_HTTP_RESPONSE_TOO_LARGE;
     }
     if (err == 0 && (!r->has_jobs || ranges->at < ranges->count)) {

@@ -16,8 +16,6 @@ enum {
     /* A copy may be this many times the largest request, which covers any
        message of a RangeStream. */
     COPY_REQUESTS_MAX = 4,
-    /* This includes the watcher's group and its entries in the hub's tables. */
-    WATCHER_BYTES = 300,
 };
 
 /* ---- work ---- */
@@ -49,7 +47,9 @@ void api_room_spend(struct api *a, uint64_t work)
 
 void api_room_renew(struct api *a)
 {
-    a->passes.reads_began = api_room_work(a);
+    uint64_t before = a->passes.reads_began, work = api_room_work(a);
+    a->passes.reads_began = work;
+    api_expire_excuse_step(a, work > before ? work - before : 0);
 }
 
 bool api_room_in_pass(const struct api *a)
@@ -169,10 +169,13 @@ static void api_room_report(struct api *a, const struct watch_stats *watches)
     int64_t delta = *a->mvcc ? (int64_t)mvcc_delta_bytes(*a->mvcc) : 0;
     /* A slow flush alone must not make requests fail. */
     int64_t most = a->config.unread->max;
-    api_lag_set_own(a, most && delta >= most);
-    int64_t bytes = (delta < most ? delta : most) +
-                    (int64_t)(a->tenants.call_bytes + watches->key_bytes +
-                              watches->watcher_count * WATCHER_BYTES);
+    bool is_short = delta >= most / 4 && delta && !api_is_strict(a) &&
+                    mvcc_flushing_bytes(*a->mvcc) &&
+                    unread_is_full(a->config.unread);
+    api_lag_set_own(a, most && (delta >= most || is_short));
+    int64_t bytes =
+        (delta < most ? delta : most) +
+        (int64_t)(a->tenants.call_bytes + watch_memory_bytes(watches));
     int64_t more = bytes - a->passes.reported_bytes;
     if (more > UNREAD_REPORT_BYTES || more < -UNREAD_REPORT_BYTES) {
         a->passes.reported_bytes = bytes;

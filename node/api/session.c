@@ -8,7 +8,7 @@
 /* ---- failures ---- */
 void api_session_fail(struct api_call *c, int err)
 {
-    struct api_status s = api_status_now(c->api, err);
+    struct api_status s = api_status_now(c->call, err);
     bool has_code = s.code == GRPC_DEADLINE_EXCEEDED || err == API_OVER_LIMIT;
     c->api->failure = err; /* for api_ended() */
     grpc_finish(c->call, has_code ? s.code : GRPC_UNKNOWN, s.text);

@@ -73,17 +73,50 @@ enum grpc_code api_code_of_text(const char *text)
     return GRPC_UNKNOWN;
 }
 
-struct api_status api_status_now(struct api *a, int err)
+/* REFUSAL_REASONS: the error is not a refusal. */
+static enum refusal_reason api_status_reason(int err)
 {
+    switch (err) {
+    case ERR_TOO_LARGE:
+    case API_RESPONSE_TOO_LARGE:
+    case API_NO_MEMORY:
+    case API_WRITE_TOO_LARGE:
+    case API_LEASES_TOO_LARGE:
+        return REFUSAL_MEMORY;
+    case API_OVER_LIMIT:
+    case API_HTTP_RESPONSE_TOO_LARGE:
+    case API_SORT_TOO_SLOW:
+    case API_WATCH_KEYS_TOO_LARGE:
+        return REFUSAL_LIMIT;
+    case API_TOO_MANY_REQUESTS:
+        return REFUSAL_OVERLOAD;
+    default:
+        return REFUSAL_REASONS;
+    }
+}
+
+struct api_status api_status_now(const struct grpc_call *call, int err)
+{
+    struct api *a = api_of(call);
     struct api_status s = api_status_of(err);
-    s.text = err == API_OVER_LIMIT ? buf_text(&a->tenants.refusal) : s.text;
+    enum refusal_reason reason = api_status_reason(err);
+    if (err == API_OVER_LIMIT) {
+        s.text = buf_text(&a->tenants.refusal);
+        reason = a->tenants.last_refusal_kind == API_LIMIT_MEMORY
+                     ? REFUSAL_MEMORY
+                     : reason;
+    }
+    if (reason != REFUSAL_REASONS) {
+        unread_refuse(a->config.unread, reason, grpc_call_address(call),
+                      s.text);
+    }
     return s;
 }
 
 void api_fail(struct grpc_call *call, int err)
 {
     struct api *a = api_of(call);
-    struct api_status s = api_status_now(a, err);
+    struct api_status s = api_status_now(call, err);
     a->failure = err; /* for api_ended() */
     a->refused_count += err == API_TOO_MANY_REQUESTS;
     grpc_finish(call, s.code, s.text);

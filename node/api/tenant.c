@@ -32,22 +32,35 @@ static void api_tenant_unref(struct api_tenant *t)
     }
 }
 
+bool api_is_strict(const struct api *a)
+{
+    return unread_is_strict(a->config.unread);
+}
+
+void api_tenants_follow_limits(struct api *a)
+{
+    struct unread *u = a->config.unread;
+    bool has_limits =
+        a->config.has_write_limit || limits_exist(a->tenants.limits);
+    if (u && u->has_limits != has_limits) {
+        u->has_limits = has_limits;
+    }
+}
+
 /* A cluster without limits may have one user who needs all memory. */
 static int64_t api_tenant_default(const struct api *a, int64_t count,
                                   uint64_t memory_each)
 {
     int64_t affordable = (int64_t)(a->config.memory_bytes / memory_each);
-    return affordable && affordable < count && limits_exist(a->tenants.limits)
-               ? affordable
-               : count;
+    return !limits_exist(a->tenants.limits)   ? 0
+           : affordable && affordable < count ? affordable
+                                              : count;
 }
 
 uint64_t api_waiting_requests_max(const struct api *a)
 {
-    return limits_exist(a->tenants.limits)
-               ? (uint64_t)api_tenant_default(a, WAITING_REQUESTS_MAX,
-                                              MEMORY_PER_WAITING_REQUEST)
-               : 0;
+    return (uint64_t)api_tenant_default(a, WAITING_REQUESTS_MAX,
+                                        MEMORY_PER_WAITING_REQUEST);
 }
 
 struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
@@ -126,6 +139,7 @@ void api_tenants_init(struct api *a)
     all->auth = apply_auth(a->config.apply);
     all->limits = apply_limits(a->config.apply);
     all->book = limits_book(all->limits);
+    api_tenants_follow_limits(a);
     list_init(&all->all);
     list_init(&a->writes.tenants);
     list_init(&a->counting.link);

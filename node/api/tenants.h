@@ -6,6 +6,7 @@
  *   space.c    the quotas of prefixes (quota/)
  *   footprint.c  their history and overhead
  *   write.c    reserves the work of its writes
+ *   memory.c   the memory that writes and leases will need
  *   lag.c      limits its writes while a disk lags
  *   charge.c   the memory of its open calls
  *   room.c     its responses while memory is short
@@ -75,7 +76,7 @@ struct api_tenant {
         uint64_t lag_bytes;           /* see api_lag_admits_entry() */
         uint64_t leased;              /* the sum of apply_shape.leased */
         struct list queue, in_queued; /* the link in api_writes.tenants */
-        struct list held;    /* These wait for a flush, oldest first. */
+        struct list held; /* These wait for a flush or memory, oldest first. */
         int64_t lease_count; /* proposed grants */
     } writes;
     /* Of its allowance, its open calls have `response_bytes`, and responses
@@ -98,6 +99,7 @@ struct api_tenant_stream {
 struct api_reserved {
     struct api_tenant *tenant; /* NULL: nothing is reserved */
     uint64_t work, added, leased;
+    uint64_t memory, response_bytes; /* 0 unless the write was weighed */
     int64_t space; /* the most bytes that it adds to the store under quotas */
     bool is_lease;
     uint32_t count;
@@ -108,13 +110,17 @@ struct api_reserved {
 };
 
 struct api_writes {
-    /* These two are sums of api_reserved over all tenants. */
-    uint64_t work;
+    /* These are sums of api_reserved over all tenants. */
+    uint64_t work, memory;
     int64_t space;
     struct list tenants; /* tenants whose queue is not empty */
     uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
     bool is_running;                        /* `job` is scheduled */
     struct api_wait job;
+    /* The next committed entry, if api_can_apply() has weighed it. */
+    struct {
+        uint64_t index, memory;
+    } next;
 };
 
 struct api_passes {
@@ -159,6 +165,10 @@ struct api_tenants {
 /* ---- tenant.c ---- */
 void api_tenants_init(struct api *a);
 void api_tenants_release(struct api *a);
+/* Whether fixed budgets of memory and time apply; see base/unread.h. */
+bool api_is_strict(const struct api *a);
+/* Call when the first limit may have been set, or the last one removed. */
+void api_tenants_follow_limits(struct api *a);
 void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the
  * tenant's limit, which a->tenants.refusal explains. */
@@ -210,13 +220,22 @@ void api_write_reserve_lease(struct api_call *c);
 void api_write_release(struct api *a, struct api_reserved *r);
 /* Lets the writes that wait try again. */
 void api_write_wake(struct api *a);
-/* Also rejects the writes that have waited too long for a flush. */
+/* Also resumes held writes, or rejects those that have waited too long. */
 void api_write_tick(struct api *a);
 /* Returns the held writes to the front of the tenant's queue. */
 void api_write_requeue(struct api *a, struct api_tenant *t);
 /* A tenant may reserve this much work regardless of other tenants, and may do
  * as much during a lagging flush. */
 uint64_t api_write_light_work(const struct api *a);
+
+/* ---- memory.c ---- */
+/* Whether a write that needs this much memory can be proposed. */
+enum unread_verdict api_memory_request(struct api *a, uint64_t bytes);
+/* Keeps reads from taking the memory of a proposed write; negative: releases
+ * it. */
+void api_memory_promise(struct api *a, int64_t bytes);
+/* Whether another lease or leased key fits. API_LEASES_TOO_LARGE. */
+int api_memory_check_leases(const struct api *a);
 
 /* ---- lag.c ---- */
 /* `lags`: the unflushed changes of this member have reached their limit. */

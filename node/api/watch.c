@@ -56,9 +56,9 @@ struct reason {
     char text[API_WATCH_HEAD_BYTES_MAX * 5 / 8];
 };
 
-static struct reason reason_of(struct api *a, int err)
+static struct reason reason_of(const struct grpc_call *call, int err)
 {
-    struct api_status status = api_status_now(a, err);
+    struct api_status status = api_status_now(call, err);
     struct reason r;
     snprintf(r.text, sizeof r.text, "rpc error: code = %s desc = %s",
              grpc_code_name(status.code), status.text);
@@ -75,7 +75,7 @@ static const char *watch_cancel_reason(void *ctx, struct slice key,
 {
     struct watch_recheck *r = ctx;
     int err = api_stream_authorize(r->stream, key, end);
-    r->reason = reason_of(r->stream->api, err);
+    r->reason = reason_of(r->stream->call, err);
     return err ? r->reason.text : NULL;
 }
 
@@ -89,7 +89,7 @@ static void api_watch_recheck_user(struct api_stream *s)
  * stays open. */
 static void api_watch_refuse(struct api_stream *s, int err)
 {
-    struct reason reason = reason_of(s->api, err);
+    struct reason reason = reason_of(s->call, err);
     struct watch_response r = {
         .revision = mvcc_revision(*s->api->mvcc),
         .watch_id = -1,
@@ -111,19 +111,20 @@ static int api_watch_authorize(struct api_stream *s,
                : api_authorize_keys(s->api, s->call, AUTH_READ, key, w->end);
 }
 
-/* The number of watches or calls bounds the memory of short keys. */
 int api_watch_check_size(const struct api *a, size_t size)
 {
     const struct unread *u = a->config.unread;
     struct watch_stats stats;
-    if (size <= WATCH_SHORT_BYTES_MAX || u == NULL) {
-        return 0;
-    }
     watch_get_stats(a->config.watch, &stats);
-    return stats.long_key_bytes + size > (uint64_t)u->max / 2 ||
-                   unread_is_full(u)
-               ? API_WATCH_KEYS_TOO_LARGE
-               : 0;
+    /* A tenant's number of watches or calls bounds the memory of short keys. */
+    if (size > WATCH_SHORT_BYTES_MAX && u && unread_is_strict(u) &&
+        (stats.long_key_bytes + size > (uint64_t)u->max / 2 ||
+         unread_is_full(u))) {
+        return API_WATCH_KEYS_TOO_LARGE;
+    }
+    return unread_allows(u, UNREAD_LASTING, watch_memory_bytes(&stats), true)
+               ? 0
+               : API_NO_MEMORY;
 }
 
 static int api_watch_create(struct api_stream *s, struct slice message)
@@ -184,6 +185,9 @@ void api_watch(struct grpc_call *call, struct slice message)
         s->state = watch_stream_new(s->api->config.watch, api_now_ms(s->api),
                                     api_watch_emit, s);
         s->recheck_user = api_watch_recheck_user;
+        if (grpc_call_is_local(call)) {
+            watch_stream_expect_json(s->state);
+        }
     }
     /* The request is a oneof: if several are present, the last one counts. */
     struct proto_field f, request = {0};

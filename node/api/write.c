@@ -1,15 +1,16 @@
 /*
  * Admits writes of keys by their work (apply/weigh.c), which stays reserved
  * until they are applied. So the entries that the loop applies in one pass, and
- * their responses, are bounded.
+ * their responses, are bounded. A member without limits counts only memory as
+ * work, and rejects a write only if that can never fit.
  *
  * While little is reserved, a write without ranges reserves its worst case, and
  * the store is not read. Any other write waits in its tenant's queue, where it
  * is weighed in slices. The later writes of the tenant wait behind it, so only
  * its earlier ones can add to the work, and these are known.
  *
- * A write that has to wait for a disk (lag.c) is held outside of the queue, so
- * that lighter ones can pass.
+ * A write that has to wait for a disk (lag.c) or for memory is held outside of
+ * the queue, so that lighter ones can pass.
  */
 #include <inttypes.h>
 
@@ -19,6 +20,9 @@ enum {
     /* Writes that are not weighed may reserve this fraction of the limit. */
     UNWEIGHED_DIVISOR = 4,
     LIGHT_DIVISOR = 64,
+    /* A write with this many ranges is never rejected for their history. Taking
+       a lock has one in each branch. */
+    HISTORY_RANGES_MAX = 2,
 };
 
 /* A write in a tenant's queue; in the call's memory. */
@@ -36,6 +40,7 @@ struct api_queued_write {
     struct apply_weighing weighing; /* `spans` NULL: not begun */
     /* The tenant's `added` and `largest` when the weighing began. */
     uint64_t unseen, largest;
+    uint64_t work, memory; /* the results of the last weighing */
     uint64_t refuse_ms;
 };
 
@@ -78,6 +83,10 @@ void api_write_release(struct api *a, struct api_reserved *r)
         t->writes.lease_count -= r->is_lease;
         t->writes.largest = t->writes.work ? t->writes.largest : 0;
         a->writes.work -= r->work;
+        if (r->memory) {
+            api_memory_promise(a, -(int64_t)r->memory);
+            r->memory = 0;
+        }
         api_write_wake(a);
     }
 }
@@ -96,9 +105,12 @@ static int api_write_check_lease(struct api *a, const struct api_tenant *t,
                                  const struct apply_shape *shape)
 {
     uint64_t limit = a->config.write_work_max;
-    if (shape->leased == 0 ||
-        shape->lease_work + t->writes.leased + shape->leased <= limit) {
+    if (shape->leased == 0) {
         return 0;
+    }
+    if (!api_is_strict(a) ||
+        shape->lease_work + t->writes.leased + shape->leased <= limit) {
+        return api_memory_check_leases(a);
     }
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
                "too many keys are attached to the lease: revoking it could "
@@ -148,6 +160,7 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
                      : api_space_reserve_txn(c, w->txn);
     }
     if (err) {
+        c->reserved.memory = c->reserved.response_bytes = 0;
         api_write_keep(c, w, proceed);
         if (!api_tenant_confirms_refusal(c, err, api_write_again)) {
             api_call_fail(c, err);
@@ -164,6 +177,9 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
     t->writes.leased += shape->leased;
     t->writes.largest = added > t->writes.largest ? added : t->writes.largest;
     a->writes.work += work;
+    if (c->reserved.memory) {
+        api_memory_promise(a, (int64_t)c->reserved.memory);
+    }
     api_propose(c,
                 w->put   ? ENTRY_PUT
                 : w->txn ? ENTRY_TXN
@@ -214,8 +230,7 @@ static int api_write_explain_limit(struct api *a)
     buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
                "the write would read or change more than %" PRIu64
                " bytes, counting %d for each key (--max-write-work-bytes); "
-               "split it into smaller ranges, or compact the history if many "
-               "of its keys are deleted",
+               "split it into smaller ranges",
                a->config.write_work_max, MVCC_ROW_WORK);
     return API_OVER_LIMIT;
 }
@@ -237,14 +252,15 @@ static int api_write_check_depth(struct api *a, uint32_t depth)
     return API_OVER_LIMIT;
 }
 
-/* A write needs memory for its changes and its response. Those that could pass
- * without being weighed always get it, and the heaviest ones need no more than
- * a node has while it is otherwise idle. */
-static bool api_write_has_memory(const struct api *a, uint64_t bytes)
+/* A strict member also has a budget for changes and responses. Writes that
+ * could pass without being weighed always get it, and the heaviest ones need no
+ * more than a node has while it is otherwise idle. */
+static bool api_write_is_in_budget(const struct api *a, uint64_t bytes)
 {
     const struct unread *u = a->config.unread;
     uint64_t all = a->writes.work + bytes;
-    if (u == NULL || all <= a->config.write_work_max / UNWEIGHED_DIVISOR) {
+    if (u == NULL || !api_is_strict(a) ||
+        all <= a->config.write_work_max / UNWEIGHED_DIVISOR) {
         return true;
     }
     /* The total has the delta only up to the limit; see room.c. */
@@ -252,6 +268,34 @@ static bool api_write_has_memory(const struct api *a, uint64_t bytes)
     int64_t spare = unread_spare(u) - (uncounted > 0 ? uncounted : 0);
     return spare >= (int64_t)all ||
            spare >= (UNREAD_CEILING_FACTOR - 1) * u->max;
+}
+
+/* A write that has waited half of its time for this member's disk passes if
+ * that leaves a quarter of the memory free. */
+static bool api_write_waits_for_disk(const struct api_queued_write *q)
+{
+    const struct api *a = q->call->api;
+    const struct unread *u = a->config.unread;
+    return !api_lag_allows_work(a, q->tenant, q->work) &&
+           (api_is_strict(a) || a->writes.peer_flush_lag ||
+            api_now_ms(a) + a->config.request_timeout_ms / 2 < q->refuse_ms ||
+            unread_spare(u) < 2 * u->max + (int64_t)q->memory);
+}
+
+/* The work that the weighing has found so far. It is above the limit only if
+ * the write has to be rejected. */
+static uint64_t api_write_own_work(const struct api_queued_write *q)
+{
+    const struct apply_weighing *g = &q->weighing;
+    uint64_t limit = q->call->api->config.write_work_max;
+    uint64_t work = q->write.is_memory_only
+                        ? q->shape.memory + g->memory + g->bytes
+                        : q->shape.work + g->work;
+    work += g->depth * q->shape.added;
+    bool is_exempt = q->write.is_memory_only || q->write.revoked_lease ||
+                     (q->shape.range_count <= HISTORY_RANGES_MAX &&
+                      work - g->history_work <= limit);
+    return is_exempt && work > limit ? limit : work;
 }
 
 static enum write_progress api_write_step(struct api_queued_write *q)
@@ -268,8 +312,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     }
     int err = api_write_check_depth(a, g->depth);
     err = err ? err : apply_weigh_step(*a->mvcc, g);
-    uint64_t own = q->shape.work + g->work + g->depth * q->shape.added;
-    own = q->write.revoked_lease && own > limit ? limit : own;
+    uint64_t own = api_write_own_work(q);
     if (err || own > limit) {
         return api_write_reject(q, err ? err : api_write_explain_limit(a));
     }
@@ -285,10 +328,18 @@ static enum write_progress api_write_step(struct api_queued_write *q)
             g); /* All earlier writes are applied, so weigh again. */
         return WRITE_WEIGHS;
     }
-    if (!api_lag_allows_work(a, t, work)) {
+    q->work = work;
+    /* The copies of the request fit into what charge.c has left free. */
+    q->memory =
+        (q->write.revoked_lease ? q->shape.memory : 0) + g->memory + g->bytes;
+    enum unread_verdict verdict = api_memory_request(a, q->memory);
+    if (verdict == UNREAD_TOO_LARGE) {
+        return api_write_reject(q, API_WRITE_TOO_LARGE);
+    }
+    if (verdict == UNREAD_WAIT || api_write_waits_for_disk(q)) {
         return api_write_hold(q);
     }
-    bool has_memory = api_write_has_memory(a, work + g->bytes);
+    bool has_memory = api_write_is_in_budget(a, work + g->bytes);
     bool fits = t->writes.work + work <= api_write_light_work(a) ||
                 (work <= limit &&
                  a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR &&
@@ -300,6 +351,8 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         return api_write_wait(q);
     }
     api_lag_count_work(a, t, work);
+    c->reserved.memory = q->memory;
+    c->reserved.response_bytes = g->bytes;
     api_write_dequeue(c);
     /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
@@ -372,7 +425,7 @@ static void api_write_enqueue(struct api_call *c, struct api_tenant *t,
     api_write_wake(a);
 }
 
-void api_write(struct api_call *c, const struct apply_write *w,
+void api_write(struct api_call *c, const struct apply_write *write,
                void (*proceed)(struct api_call *c))
 {
     struct api *a = c->api;
@@ -381,6 +434,8 @@ void api_write(struct api_call *c, const struct apply_write *w,
         api_call_fail(c, API_OVER_LIMIT);
         return;
     }
+    struct apply_write own = *write, *w = &own;
+    own.is_memory_only = !api_is_strict(a);
     struct apply_shape shape = apply_shape_of(a->config.apply, w);
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
@@ -421,15 +476,19 @@ void api_write_requeue(struct api *a, struct api_tenant *t)
 void api_write_tick(struct api *a)
 {
     api_write_wake(a);
-    if (!api_lag_exists(a)) {
-        return;
-    }
     list_each(it, safe, &a->tenants.all)
     {
-        struct list *held =
-            &container_of(it, struct api_tenant, in_all)->writes.held;
+        struct api_tenant *t = container_of(it, struct api_tenant, in_all);
+        struct list *held = &t->writes.held;
         while (!list_empty(held) &&
                api_write_wait(api_write_first(held)) == WRITE_LEFT) {
+        }
+        const struct api_queued_write *q =
+            list_empty(held) ? NULL : api_write_first(held);
+        if (q && api_memory_request(a, q->memory) != UNREAD_WAIT &&
+            !api_write_waits_for_disk(q)) {
+            api_write_requeue(a, t);
+            api_write_wake(a);
         }
     }
 }

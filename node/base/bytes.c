@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "buf.h"
 #include "mem.h"
 
 struct bytes *bytes_new(size_t size)
@@ -27,4 +28,13 @@ void bytes_unref(struct bytes *b)
         atomic_fetch_sub_explicit(&b->refs, 1, memory_order_acq_rel) == 1) {
         free(b);
     }
+}
+
+struct bytes *bytes_take_buf(struct buf *b)
+{
+    size_t size;
+    uint8_t *data = buf_detach(b, &size);
+    data = mem_realloc(data, sizeof(struct bytes) + size);
+    memmove(data + sizeof(struct bytes), data, size);
+    return bytes_init(data, (uint32_t)size);
 }

@@ -31,6 +31,9 @@ static inline struct bytes *bytes_init(void *memory, uint32_t size)
  * bytes are shared. */
 struct bytes *bytes_new(size_t size);
 struct bytes *bytes_copy(struct slice s);
+/* The same without a second allocation; `b` is empty afterwards. */
+struct buf;
+struct bytes *bytes_take_buf(struct buf *b);
 
 static inline struct bytes *bytes_ref(struct bytes *b)
 {

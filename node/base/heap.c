@@ -6,8 +6,11 @@
 #include <malloc.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
+#include "clock.h"
 #include "machine.h"
 
 enum {
@@ -24,9 +27,24 @@ enum {
     /* If the memory in use is above the threshold, trimming gains little. The
      * process must then grow by this fraction before the next attempt. */
     GROWTH_DIVISOR = 32,
+    /* The reserve is for the program's code, the store's pages, the kernel's
+     * buffers, and allocations between two measurements. */
+    RESERVE_BYTES = 8 << 20,
+    RESERVE_DIVISOR = 16,
+    /* Below this fraction of the memory, the process is too small to be the
+     * cause of a shortage on its machine. */
+    SMALL_PROCESS_DIVISOR = 8,
+    /* While half of the memory is free, a measurement is valid this long. */
+    AMPLE_VALID_MS = 100,
+    /* heap_free_bytes() spends at most this fraction of the time trimming. */
+    TRIM_TIME_DIVISOR = 20,
 };
 
-static int statm_fd = -1; /* kept open, because a flood may use all files */
+/* These stay open, because a flood may use all descriptors. */
+static int statm_fd = -1, meminfo_fd = -1;
+static atomic_int_least64_t free_bytes;
+static atomic_uint_least64_t measured_ms; /* 0: `free_bytes` is outdated */
+static atomic_uint_least64_t next_trim_ms;
 static uint64_t memory_bytes;
 static atomic_uint_least64_t lowest_bytes; /* resident, since the last trim */
 static _Thread_local uint64_t unchecked_bytes;
@@ -38,6 +56,12 @@ bool heap_keep_freed(void)
     /* With one busy thread, more heaps do not make puts and gets faster. */
     heap_set_count(1);
     statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    meminfo_fd = open("/proc/meminfo", O_RDONLY | O_CLOEXEC);
+    return heap_is_measured();
+}
+
+bool heap_is_measured(void)
+{
     return statm_fd >= 0;
 }
 
@@ -49,15 +73,21 @@ void heap_set_count(uint32_t count)
             kept < KEPT_BYTES_MAX ? (int)kept : KEPT_BYTES_MAX);
 }
 
-/* Pages of files do not count, because the kernel can drop them. */
-static uint64_t heap_resident_bytes(void)
+struct heap_usage {
+    uint64_t resident; /* without pages of files, which the kernel can drop */
+    uint64_t mapped;   /* what `ulimit -d` counts */
+};
+
+static struct heap_usage heap_read_usage(void)
 {
     char text[160] = "";
-    uint64_t resident = 0, of_files = 0;
+    uint64_t resident = 0, of_files = 0, mapped = 0,
+             page = machine_page_bytes();
     if (pread(statm_fd, text, sizeof text - 1, 0) > 0) {
-        sscanf(text, "%*u %" SCNu64 " %" SCNu64, &resident, &of_files);
+        sscanf(text, "%*u %" SCNu64 " %" SCNu64 " %*u %*u %" SCNu64, &resident,
+               &of_files, &mapped);
     }
-    return (resident - of_files) * machine_page_bytes();
+    return (struct heap_usage){(resident - of_files) * page, mapped * page};
 }
 
 void heap_count(size_t size)
@@ -67,10 +97,9 @@ void heap_count(size_t size)
         return;
     }
     unchecked_bytes = 0;
-    uint64_t resident = heap_resident_bytes();
+    measured_ms = 0;
+    uint64_t resident = heap_read_usage().resident;
     uint64_t lowest = atomic_load(&lowest_bytes);
-    /* The budgets of unread.h end at 5/8 of the memory, so a process above 3/4
-     * probably holds freed memory. */
     if (resident + size > memory_bytes / 4 * 3 &&
         resident + size > lowest + memory_bytes / GROWTH_DIVISOR) {
         heap_trim();
@@ -82,5 +111,55 @@ void heap_count(size_t size)
 void heap_trim(void)
 {
     malloc_trim(0);
-    atomic_store(&lowest_bytes, heap_resident_bytes());
+    atomic_store(&lowest_bytes, heap_read_usage().resident);
+    measured_ms = 0;
+}
+
+/* What the other processes of the machine have left; INT64_MAX: unknown. */
+static int64_t heap_available_bytes(void)
+{
+    char text[256] = "";
+    int64_t kib;
+    const char *line = pread(meminfo_fd, text, sizeof text - 1, 0) > 0
+                           ? strstr(text, "MemAvailable:")
+                           : NULL;
+    return line && sscanf(line, "%*s %" SCNd64, &kib) == 1 ? kib * 1024
+                                                           : INT64_MAX;
+}
+
+static int64_t heap_measure_free(void)
+{
+    struct heap_usage used = heap_read_usage();
+    struct rlimit data;
+    int64_t left = (int64_t)memory_bytes - (int64_t)used.resident;
+    if (used.resident > memory_bytes / SMALL_PROCESS_DIVISOR) {
+        int64_t available = heap_available_bytes();
+        left = available < left ? available : left;
+    }
+    /* Idle connections map much more than they touch. */
+    if (used.mapped > memory_bytes && getrlimit(RLIMIT_DATA, &data) == 0 &&
+        data.rlim_cur < INT64_MAX) {
+        int64_t unmapped = (int64_t)data.rlim_cur - (int64_t)used.mapped;
+        left = unmapped < left ? unmapped : left;
+    }
+    return left - RESERVE_BYTES - (int64_t)(memory_bytes / RESERVE_DIVISOR);
+}
+
+int64_t heap_free_bytes(int64_t wanted)
+{
+    uint64_t now_ms = clock_rough_ms();
+    int64_t left = free_bytes;
+    bool is_ample = left > wanted + (int64_t)(memory_bytes / 2);
+    if (now_ms > measured_ms + (is_ample ? AMPLE_VALID_MS : 0)) {
+        free_bytes = left = heap_measure_free();
+        measured_ms = now_ms;
+    }
+    if (left < wanted && now_ms > next_trim_ms) {
+        uint64_t began_ns = clock_now_ns();
+        heap_trim();
+        next_trim_ms =
+            now_ms + (clock_now_ns() - began_ns) * TRIM_TIME_DIVISOR / 1000000;
+        free_bytes = left = heap_measure_free();
+    }
+    return left;
 }

@@ -1,8 +1,8 @@
 /*
- * Decides how much freed memory a server keeps. Reusing memory is much cheaper
- * than requesting it from the system again, but freed memory still counts
- * toward a container's limit, and no budget of the node includes it. So it is
- * returned before the process gets near that limit.
+ * Measures a server's memory, and decides how much freed memory it keeps.
+ * Reusing memory is much cheaper than requesting it from the system again, but
+ * freed memory still counts toward a container's limit. So it is returned
+ * before the process gets near that limit.
  */
 #ifndef BASE_HEAP_H
 #define BASE_HEAP_H
@@ -25,5 +25,11 @@ void heap_set_count(uint32_t count);
 void heap_count(size_t size);
 /* Returns freed memory to the system. Any thread. */
 void heap_trim(void);
+/* Whether heap_keep_freed() has succeeded, which heap_free_bytes() needs. */
+bool heap_is_measured(void);
+/* Bytes that the process can still allocate without using its reserve; negative
+ * if it already does. If that is less than `wanted`, freed memory is returned
+ * first, unless this has just been done. Any thread. */
+int64_t heap_free_bytes(int64_t wanted);
 
 #endif

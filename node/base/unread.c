@@ -1,15 +1,197 @@
-/* The limit for unread responses. */
+/* Decides what has to wait or fail for lack of memory; see unread.h. */
 #include "unread.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-#include "log.h"
+#include "clock.h"
+#include "heap.h"
 #include "machine.h"
+
+/* More than any memory, and safe to add to. */
+#define UNLIMITED (INT64_MAX / 4)
 
 void unread_init(struct unread *u)
 {
-    *u = (struct unread){.max = (int64_t)(machine_memory_bytes() / 8)};
+    *u =
+        (struct unread){.max = (int64_t)(machine_memory_bytes() / 8),
+                        .measure = heap_is_measured() ? heap_free_bytes : NULL};
 }
+
+/* ---- levels ---- */
+
+static bool unread_is_off(const struct unread *u)
+{
+    return u == NULL || u->max == 0;
+}
+
+static int64_t unread_min(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t unread_granted(const struct unread *u)
+{
+    return u->max / UNREAD_GRANTED_DIVISOR;
+}
+
+/* Includes the responses that are still being built. */
+static int64_t unread_responses(const struct unread *u)
+{
+    return unread_total(u) + u->begun;
+}
+
+static int64_t unread_measure(const struct unread *u, int64_t wanted)
+{
+    int64_t promised = u->promised;
+    return u->measure ? u->measure(wanted + promised) - promised : UNLIMITED;
+}
+
+static bool unread_has_free(const struct unread *u, int64_t bytes)
+{
+    return unread_measure(u, bytes) >= bytes;
+}
+
+/* What a strict process has left of its total budget, 9/16 of the memory. */
+static int64_t unread_budget_left(const struct unread *u)
+{
+    return UNREAD_CEILING_FACTOR * u->max + u->max / 2 - u->others -
+           unread_responses(u);
+}
+
+static int64_t unread_requested(const struct unread *u)
+{
+    return u->requested && clock_rough_ms() < u->requested_until_ms
+               ? u->requested
+               : 0;
+}
+
+bool unread_has_room(const struct unread *u)
+{
+    int64_t total = u ? unread_total(u) : 0;
+    if (total == 0 || u->max == 0 || total <= unread_granted(u)) {
+        return true;
+    }
+    return (total <= u->max || !unread_is_strict(u)) &&
+           unread_has_free(u, unread_min(total, u->max) + unread_requested(u));
+}
+
+bool unread_may_begin(const struct unread *u)
+{
+    int64_t all = u ? unread_responses(u) : 0;
+    if (all == 0 || u->max == 0 || all <= unread_granted(u)) {
+        return true;
+    }
+    return (unread_is_strict(u) ? all : u->begun) <= u->max &&
+           unread_has_free(u, unread_min(all, u->max) + unread_requested(u));
+}
+
+int64_t unread_spare(const struct unread *u)
+{
+    return unread_is_off(u)
+               ? UNLIMITED
+               : unread_min(unread_measure(u, u->max),
+                            unread_is_strict(u) ? unread_budget_left(u)
+                                                : UNLIMITED);
+}
+
+int64_t unread_left(const struct unread *u)
+{
+    if (unread_is_off(u)) {
+        return UNLIMITED;
+    }
+    int64_t all = unread_responses(u), left = unread_measure(u, u->max);
+    left = left > unread_granted(u) - all ? left : unread_granted(u) - all;
+    if (!unread_is_strict(u)) {
+        return left;
+    }
+    /* The ceiling stays well above `max`, up to which no connection is closed.
+     */
+    int64_t least = u->max / 2 * 3, most = UNREAD_CEILING_FACTOR * u->max;
+    int64_t ceiling = unread_min(most + u->max / 2 - u->others, most);
+    return unread_min(left, (ceiling < least ? least : ceiling) - all);
+}
+
+bool unread_is_full(const struct unread *u)
+{
+    if (unread_is_off(u)) {
+        return false;
+    }
+    /* The total is above 5/8 of the memory, or would be with the lowest
+     * ceiling. */
+    bool is_over_budget =
+        unread_budget_left(u) < -u->max / 2 || u->others > u->max / 2 * 7;
+    return (is_over_budget && unread_is_strict(u)) ||
+           !unread_has_free(u, u->max / 4 * UNREAD_LARGE_REQUEST);
+}
+
+bool unread_is_critical(const struct unread *u)
+{
+    return !unread_has_room(u) &&
+           (u->measure ? !unread_has_free(u, 0)
+                       : unread_budget_left(u) < -u->max / 2);
+}
+
+bool unread_is_tight(const struct unread *u)
+{
+    return !unread_has_room(u) &&
+           (unread_total(u) > 2 * u->max || !unread_has_free(u, u->max / 2));
+}
+
+/* ---- allocations ---- */
+
+bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
+                   bool is_in_budget)
+{
+    /* A use below this fraction of `max` is not the cause of a shortage. */
+    enum { MINOR_DIVISOR = 8 };
+    return (is_in_budget || !unread_is_strict(u)) &&
+           (unread_is_off(u) || used <= (uint64_t)u->max / MINOR_DIVISOR ||
+            unread_has_free(u, u->max / 4 * use));
+}
+
+int64_t unread_free_bytes(const struct unread *u, int64_t wanted)
+{
+    if (unread_is_off(u) || u->measure == NULL) {
+        return unread_spare(u);
+    }
+    if (!unread_has_free(u, wanted)) {
+        heap_trim();
+    }
+    return unread_measure(u, wanted);
+}
+
+enum unread_verdict unread_request(struct unread *u, uint64_t bytes,
+                                   int64_t freed_soon)
+{
+    int64_t wanted = (int64_t)bytes;
+    if (bytes <= UNREAD_LARGE_BYTES || unread_is_off(u) ||
+        (u->measure ? unread_has_free(u, wanted) : unread_fits(u, bytes))) {
+        return UNREAD_FITS;
+    }
+    int64_t responses = unread_responses(u);
+    freed_soon += u->promised + (responses > unread_granted(u) ? responses : 0);
+    int64_t least = wanted - (freed_soon > 0 ? freed_soon : 0);
+    if (unread_free_bytes(u, least) < least) {
+        return UNREAD_TOO_LARGE;
+    }
+    if (wanted >= unread_requested(u)) {
+        u->requested = wanted;
+        u->requested_until_ms = clock_rough_ms() + 2 * UNREAD_CHECK_MS;
+    }
+    unread_note_wait(u);
+    return UNREAD_WAIT;
+}
+
+void unread_refuse(struct unread *u, enum refusal_reason reason,
+                   struct slice client, const char *cause)
+{
+    if (u) {
+        refusal_record(&u->refusals, clock_rough_ms(), reason, client, cause);
+    }
+}
+
+/* ---- connections ---- */
 
 void unread_report(struct unread *u, struct unread_conn *c)
 {
@@ -39,9 +221,9 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     c->read_before = read;
     c->stalled = is_reading ? 0 : c->stalled + 1;
     uint32_t waits = atomic_load(&u->waits);
-    bool is_slow =
-        waits != c->waits_before &&
-        read - c->read_before_slow < c->reported / UNREAD_SLOW_DIVISOR;
+    bool is_awaited = waits != c->waits_before;
+    bool is_slow = is_awaited && read - c->read_before_slow <
+                                     c->reported / UNREAD_SLOW_DIVISOR;
     c->waits_before = waits;
     c->read_before_slow = is_slow ? c->read_before_slow : read;
     c->slow = is_slow ? c->slow + 1 : 0;
@@ -56,16 +238,17 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     int64_t used = atomic_load(&u->used);
     bool is_large = sum >= all || (used > u->max &&
                                    (int64_t)c->reported_own * holders >= used);
-    return is_large && (c->stalled >= UNREAD_CHECKS_MAX ||
-                        c->critical > UNREAD_CHECKS_MAX ||
-                        c->slow >= UNREAD_SLOW_CHECKS_MAX);
+    bool is_needed = is_awaited || unread_left(u) <= 0 || unread_is_full(u);
+    return is_large && is_needed &&
+           (c->stalled >= UNREAD_CHECKS_MAX ||
+            c->critical > UNREAD_CHECKS_MAX ||
+            c->slow >= UNREAD_SLOW_CHECKS_MAX);
 }
 
-void unread_log_closed(const struct unread *u, const char *client, size_t bytes)
+void unread_log_closed(struct unread *u, const char *client, size_t bytes)
 {
-    log_warn(
-        "closing the connection of a client that reads its responses too "
-        "slowly, because the total size of unread responses exceeds the limit",
-        LOG_STR("client", client), LOG_UINT("unread-bytes", bytes),
-        LOG_INT("limit", u->max));
+    char cause[100];
+    snprintf(cause, sizeof cause,
+             "other requests need the memory of its %zu unread bytes", bytes);
+    unread_refuse(u, REFUSAL_SLOW_READER, slice_str(client), cause);
 }

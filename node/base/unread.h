@@ -1,14 +1,16 @@
 /*
- * A limit for the memory of responses that clients have not read yet, shared by
- * all connections of a process, on any thread. While it is exceeded, no large
- * read of keys begins or continues, so clients that read get their responses
- * later, and the connections with the largest unread output are closed if their
- * clients read too slowly. A single response may exceed the limit, but all
- * together have a ceiling, at which the one that grows fails.
+ * Decides what has to wait or fail for lack of memory, for all connections of a
+ * process, on any thread.
  *
- * Connections, requests, calls, watches and writes have limits of their own,
- * which add up to more than the memory. So they are counted here too: they
- * lower the ceiling, and nothing large is accepted while the total is full.
+ * The decisions follow the memory that is really free (heap.h). As it runs low,
+ * large reads wait for clients to read earlier responses, and clients that keep
+ * them waiting are disconnected. Then new watches and connections are rejected,
+ * then large requests, and finally small ones.
+ *
+ * Once the operator has set a limit, the process is *strict*: each use of
+ * memory also has a fixed budget, so that one tenant leaves room for the
+ * others. The budgets add up to more than the memory, so their total is limited
+ * too.
  */
 #ifndef BASE_UNREAD_H
 #define BASE_UNREAD_H
@@ -19,6 +21,7 @@
 #include <stdint.h>
 
 #include "bytes.h"
+#include "refusal.h"
 
 enum {
     /* A connection reports changes from this size on. */
@@ -35,10 +38,26 @@ enum {
     UNREAD_SLOW_CHECKS_MAX = 20,
     UNREAD_CEILING_FACTOR = 4, /* the ceiling as a multiple of the limit */
     UNREAD_VIEW_MS = 5000,     /* see `views_expire` */
+    /* Responses may always use this fraction of `max`. */
+    UNREAD_GRANTED_DIVISOR = 4,
+    /* Smaller allocations fit into the reserve of heap.h, and need no check. */
+    UNREAD_LARGE_BYTES = 4 << 20,
 };
 
 struct unread {
-    int64_t max;                 /* bytes; 0: no limit */
+    /* An eighth of the memory: the budget for unread responses, and the unit of
+     * the other thresholds. 0: nothing is limited. */
+    int64_t max;
+    /* heap_free_bytes(). NULL: the memory cannot be measured, so the process is
+     * always strict. */
+    int64_t (*measure)(int64_t wanted);
+    atomic_bool has_limits; /* The operator has set a limit. */
+    /* Admitted writes will allocate this much when they are applied. */
+    atomic_int_least64_t promised;
+    /* The largest allocation that waits in unread_request(). */
+    atomic_int_least64_t requested;
+    atomic_uint_least64_t requested_until_ms;
+    struct refusals refusals;
     atomic_int_least64_t used;   /* bytes that only one output queue has */
     atomic_int_least64_t shared; /* bytes that were passed to unread_share() */
     atomic_int_least64_t queued; /* the sum of all unread_conn.bytes */
@@ -60,64 +79,61 @@ static inline int64_t unread_total(const struct unread *u)
     return atomic_load(&u->used) + atomic_load(&u->shared);
 }
 
-/* Whether a read may continue. `u` may be NULL here and below. */
-static inline bool unread_has_room(const struct unread *u)
+/* `u` may be NULL here and below. */
+static inline bool unread_is_strict(const struct unread *u)
 {
-    return u == NULL || u->max == 0 || unread_total(u) <= u->max;
+    return u == NULL || u->measure == NULL || u->has_limits;
 }
 
+/* Whether a read may continue. */
+bool unread_has_room(const struct unread *u);
 /* Whether another read may begin. */
-static inline bool unread_may_begin(const struct unread *u)
-{
-    return u == NULL || u->max == 0 ||
-           unread_total(u) + atomic_load(&u->begun) <= u->max;
-}
-
-/* Bytes that are left until the total is half a limit above the ceiling, which
- * is 9/16 of the memory; negative above that. */
-static inline int64_t unread_spare(const struct unread *u)
-{
-    return u == NULL || u->max == 0
-               ? INT64_MAX
-               : UNREAD_CEILING_FACTOR * u->max + u->max / 2 -
-                     atomic_load(&u->others) - unread_total(u) -
-                     atomic_load(&u->begun);
-}
-
-/* Whether the total is above 5/8 of the memory, or would be with the least room
- * that responses have. */
-static inline bool unread_is_full(const struct unread *u)
-{
-    return u && u->max &&
-           (unread_spare(u) < -u->max / 2 ||
-            atomic_load(&u->others) > u->max / 2 * 7);
-}
-
+bool unread_may_begin(const struct unread *u);
+/* Bytes that are left for all uses; negative if there are none. */
+int64_t unread_spare(const struct unread *u);
+/* The same for responses. */
+int64_t unread_left(const struct unread *u);
+/* Whether nothing large may be accepted. */
+bool unread_is_full(const struct unread *u);
 /* Whether no event may be sent. This state is brief, because it closes the
  * connections with the most unread output. */
-static inline bool unread_is_critical(const struct unread *u)
+bool unread_is_critical(const struct unread *u);
+/* Whether responses are well beyond the point at which reads wait. */
+bool unread_is_tight(const struct unread *u);
+
+/* Each value is the free memory that this use must leave, in quarters of `max`.
+ */
+enum unread_use {
+    UNREAD_SMALL_REQUEST = 0,
+    UNREAD_LARGE_REQUEST = 1,
+    UNREAD_LASTING = 2, /* The node cannot take it back, as with a watch. */
+};
+/* Whether something that already takes `used` bytes may grow. `is_in_budget`
+ * matters only in a strict process. */
+bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
+                   bool is_in_budget);
+
+/* The free memory, regardless of budgets. Before it reports less than `wanted`,
+ * it returns freed memory to the system, which takes milliseconds. */
+int64_t unread_free_bytes(const struct unread *u, int64_t wanted);
+/* Whether this much can be allocated now. */
+static inline bool unread_fits(const struct unread *u, uint64_t bytes)
 {
-    return !unread_has_room(u) && unread_spare(u) < -u->max / 2;
+    return bytes <= UNREAD_LARGE_BYTES ||
+           unread_free_bytes(u, (int64_t)bytes) >= (int64_t)bytes;
 }
 
-/* Bytes that responses have left below their ceiling; negative above it. The
- * ceiling stays well above the limit, up to which no connection is closed. */
-static inline int64_t unread_left(const struct unread *u)
-{
-    if (u == NULL || u->max == 0) {
-        return INT64_MAX;
-    }
-    int64_t least = u->max / 2 * 3, most = UNREAD_CEILING_FACTOR * u->max;
-    int64_t ceiling = most + u->max / 2 - atomic_load(&u->others);
-    ceiling = ceiling > most ? most : ceiling < least ? least : ceiling;
-    return ceiling - unread_total(u) - atomic_load(&u->begun);
-}
+enum unread_verdict { UNREAD_FITS, UNREAD_WAIT, UNREAD_TOO_LARGE };
+/* The same for a caller that can wait until responses are read and writes are
+ * applied. `freed_soon` is added to the memory that this will free. After
+ * UNREAD_WAIT, ask again within UNREAD_CHECK_MS; new reads leave the memory
+ * alone in the meantime. Loop thread only. */
+enum unread_verdict unread_request(struct unread *u, uint64_t bytes,
+                                   int64_t freed_soon);
 
-/* Whether the responses take more than twice their limit. */
-static inline bool unread_is_tight(const struct unread *u)
-{
-    return u && u->max && unread_total(u) > 2 * u->max;
-}
+/* Calls refusal_record(). */
+void unread_refuse(struct unread *u, enum refusal_reason reason,
+                   struct slice client, const char *cause);
 
 static inline bool unread_views_expire(const struct unread *u)
 {
@@ -191,13 +207,13 @@ struct unread_conn {
 /* Reports the connection's bytes if they have changed much. */
 void unread_report(struct unread *u, struct unread_conn *c);
 /* Call every UNREAD_CHECK_MS while there is no room. `read`: a counter of the
- * bytes that the client has read. True: the connection has at least the average
- * of all, and its client reads too slowly or memory stays critical. In that
- * state, clients that do not read go first, even with half of the average. */
+ * bytes that the client has read. True: others need the memory, the connection
+ * has at least the average of all, and its client reads too slowly or memory
+ * stays critical. In that state, clients that do not read go first, even with
+ * half of the average. */
 bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
                        uint64_t read);
 /* Logs that a connection is closed because of unread_is_stalled(). */
-void unread_log_closed(const struct unread *u, const char *client,
-                       size_t bytes);
+void unread_log_closed(struct unread *u, const char *client, size_t bytes);
 
 #endif

@@ -120,13 +120,6 @@ static uint64_t api_callbacks_write_work_max(const struct config *c)
                                    : least;
 }
 
-/* Clients cannot receive a message of 2 GiB. */
-static uint64_t api_callbacks_revision_bytes_max(const struct node *n)
-{
-    const int64_t most = INT32_MAX - (1 << 20);
-    return (uint64_t)(n->unread.max < most ? n->unread.max : most);
-}
-
 int node_services_start(struct node *n)
 {
     node_seed_request_ids(n);
@@ -135,7 +128,6 @@ int node_services_start(struct node *n)
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
         .work_max = API_PASS_WORK_MAX,
-        .revision_bytes_max = api_callbacks_revision_bytes_max(n),
         .unread = &n->unread,
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,
@@ -156,6 +148,7 @@ int node_services_start(struct node *n)
         .request_bytes_max = (uint32_t)n->config->max_request_bytes,
         .txn_ops_max = (uint32_t)n->config->max_txn_ops,
         .write_work_max = api_callbacks_write_work_max(n->config),
+        .has_write_limit = n->config->max_write_work_bytes > 0,
         .memory_bytes = machine_memory_bytes(),
         .election_timeout_ms = n->config->election_timeout_ms,
         .request_timeout_ms = config_request_timeout_ms(n->config),

@@ -124,7 +124,9 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
 
 static bool replica_callbacks_may_apply(void *ctx, bool begins_pass)
 {
-    return node_store_has_room(ctx, begins_pass);
+    struct node *n = ctx;
+    return node_store_has_room(n, begins_pass) &&
+           (n->api == NULL || api_can_apply(n->api));
 }
 
 static void replica_callbacks_applied(void *ctx)

@@ -1,12 +1,13 @@
 """HTTP/1.1 clients with TLS.
 
     https_clients.py PORT half_close TARGET
+    https_clients.py PORT count
     https_clients.py PORT fill COMMAND...
 
 half_close sends a request and half-closes the connection. It reads until the node closes it,
 and prints the status of the response, if there is one.
-fill opens connections until the node does not keep one alive, and prints their number. It then
-starts a watch on each, and runs the command.
+count opens connections until the node does not keep one alive, and prints their number.
+fill does the same, starts a watch on each, and runs the command.
 """
 import resource
 import socket
@@ -36,7 +37,7 @@ def half_close(port, target):
     print(connection.makefile().read()[9:12])
 
 
-def fill(port, *command):
+def count(port):
     kept = []
     while True:
         connection = request(port, "/version")
@@ -45,6 +46,11 @@ def fill(port, *command):
             break
         kept.append(connection)
     print(len(kept), flush=True)
+    return kept
+
+
+def fill(port, *command):
+    kept = count(port)
     for connection in kept:
         connection.sendall(WATCH)
         assert connection.recv(4096).startswith(b"HTTP/1.1 200")
@@ -52,4 +58,5 @@ def fill(port, *command):
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-{"half_close": half_close, "fill": fill}[sys.argv[2]](int(sys.argv[1]), *sys.argv[3:])
+COMMANDS = {"half_close": half_close, "count": count, "fill": fill}
+COMMANDS[sys.argv[2]](int(sys.argv[1]), *sys.argv[3:])

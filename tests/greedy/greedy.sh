@@ -4,6 +4,7 @@
 # There is a run for each number in THREADS (--io-threads), by default "1 2".
 # KIND runs one kind of episode; EPISODES is a number of episodes, instead of a time.
 # MEMBERS=3 runs a cluster, in which each episode slows down some of the disks.
+# LIMITS=0 sets no quota or share, so the work of a pass is not checked.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 BUILD=${BUILD:-$top/build}
@@ -20,6 +21,8 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=n
 
 ctl() { "$BUILD/cofrectl" --endpoints "$urls" --command-timeout 300s "$@" >/dev/null; }
 
+# Without quotas for prefixes, a full store would raise an alarm.
+quota=$((${LIMITS:-1} ? 1 << 30 : 16 << 30))
 members=${MEMBERS:-1} program=$BUILD/cofre flags=()
 if [ "$members" -gt 1 ]; then
     # The first election takes up to twice the timeout, and `start` waits for 60 s.
@@ -38,7 +41,7 @@ set_up() { # THREADS
     ulimit -S -d 1048576
     # The election timeout prolongs the node's timeout for requests, which a busy
     # machine must not reach.
-    start cofre "$program" "$members" --io-threads "$1" --quota-backend-bytes $((1 << 30)) \
+    start cofre "$program" "$members" --io-threads "$1" --quota-backend-bytes "$quota" \
         --bcrypt-cost 4 --auth-token-ttl 86400 --election-timeout 50000 \
         --cert-file "$work/node.crt" --key-file "$work/node.key" "${flags[@]}"
     ulimit -S -d "$(ulimit -H -d)"
@@ -49,9 +52,11 @@ set_up() { # THREADS
     done
     ctl role grant-permission quiet readwrite /a/ --prefix
     ctl role grant-permission greedy readwrite /b/ --from-key
-    ctl quota set /a/ --bytes 50MB
-    ctl quota set /b/ --bytes 150MB
-    ctl limit set --user greedy --share 10%
+    if [ "${LIMITS:-1}" != 0 ]; then
+        ctl quota set /a/ --bytes 50MB
+        ctl quota set /b/ --bytes 150MB
+        ctl limit set --user greedy --share 10%
+    fi
     ctl auth enable
 }
 

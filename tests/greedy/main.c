@@ -29,6 +29,7 @@ struct url node_tls_url;
 static const char *threads, *only_kind = "";
 static uint64_t first_seed, scanned_keys, scanned_bytes;
 static atomic_ulong seed;
+static bool has_limits;
 
 static const struct kind *kind_of(uint64_t episode)
 {
@@ -48,15 +49,17 @@ void greedy_fail(const char *format, ...)
     flockfile(stdout);
     printf("FAILED: episode %lu, %s: ", episode, kind_of(episode)->name);
     vprintf(format, arguments);
-    printf("\n  the episode alone: make greedy MEMBERS=%zu THREADS=%s SEED=%lu "
+    printf("\n  the episode alone: make greedy LIMITS=%d MEMBERS=%zu "
+           "THREADS=%s SEED=%lu "
            "EPISODES=1 "
            "KIND=%s\n",
-           node_count, threads, episode, kind_of(episode)->name);
-    printf("  the whole run: make greedy MEMBERS=%zu THREADS=%s SEED=%lu "
+           has_limits, node_count, threads, episode, kind_of(episode)->name);
+    printf("  the whole run: make greedy LIMITS=%d MEMBERS=%zu THREADS=%s "
+           "SEED=%lu "
            "EPISODES=%lu "
            "KIND=%s\n",
-           node_count, threads, first_seed, episode - first_seed + 1,
-           only_kind);
+           has_limits, node_count, threads, first_seed,
+           episode - first_seed + 1, only_kind);
     cluster_resume();
     _exit(1);
 }
@@ -84,8 +87,8 @@ static void greedy_check_counts(struct user *u)
     struct slice response = user_ask(u, "/cofre.Limits/List", &b);
     Pblim__ListResponse *list =
         pblim__list_response__unpack(NULL, response.size, response.data);
-    if (!list || list->n_quotas != 2) {
-        greedy_fail("the list of limits does not have the two quotas");
+    if (!list || list->n_quotas != (has_limits ? 2 : 0)) {
+        greedy_fail("the list of limits has the wrong number of quotas");
     }
     for (size_t i = 0; i < list->n_quotas; i++) {
         const Pblim__Quota *q = list->quotas[i];
@@ -117,7 +120,7 @@ static uint64_t check_work_and_alarms(struct user *u)
         greedy_fail("the node does not report the work of a pass");
     }
     uint64_t work = (uint64_t)strtod(line + strlen(WORK_METRIC), NULL);
-    if (work > PASS_WORK_BYTES_MAX) {
+    if (has_limits && work > PASS_WORK_BYTES_MAX) {
         greedy_fail("one pass of the loop did %lu bytes of work", work);
     }
     b.size = 0;
@@ -192,6 +195,8 @@ int main(int argc, char **argv)
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGPIPE, SIG_IGN);
     threads = argv[3];
+    const char *limits = getenv("LIMITS");
+    has_limits = limits == NULL || strcmp(limits, "0") != 0;
     seed = first_seed = strtoull(argv[4], NULL, 10);
     loop_new(&l);
     uint64_t end_ms = loop_clock_ms(l) + 1000 * strtoull(argv[5], NULL, 10);

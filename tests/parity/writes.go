@@ -46,7 +46,8 @@ func expectDeleteEvents(ctx context.Context, channel clientv3.WatchChan, n, size
 	for seen < n {
 		events, err := nextEvents(ctx, channel)
 		if err != nil {
-			return fmt.Errorf("after %d events: %w", seen, undelivered(err))
+			// Events that exceed the memory may end the watch, with an error that its client sees.
+			return fmt.Errorf("after %d events: %w", seen, err)
 		}
 		for _, event := range events {
 			if event.Type != clientv3.EventTypeDelete {

@@ -189,6 +189,11 @@ void peers_remove(struct peers *h, uint64_t id)
 
 /* ---- API ---- */
 
+bool api_can_apply(struct api *a)
+{
+    return true;
+}
+
 void api_applied(struct api *a)
 {
 }

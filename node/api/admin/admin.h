@@ -140,10 +140,10 @@ struct admin_config {
     const char *cors;
     const char *host_whitelist; /* for requests without TLS */
     bool has_metrics_port;      /* admin_accept_metrics() will be called */
-    /* The memory of the process. Each port accepts a connection for every
-     * 128 KiB, up to 65,536 and three quarters of the open files.
-     * ADMIN_SPARE_MAX more are accepted for one request each; on those a
-     * request that may wait gets 503. */
+    /* The memory of the process. Each port accepts connections while memory is
+     * free, up to three quarters of the open files; in a strict process, one
+     * for every 128 KiB, up to 65,536. ADMIN_SPARE_MAX more are accepted for
+     * one request each; on those a request that may wait gets 503. */
     uint64_t memory_bytes;
     struct unread *unread; /* counts unread responses; NULL: no limit */
 };

@@ -253,11 +253,14 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
     if (a == NULL) {
         return;
     }
-    bool is_spare = a->http2_count + admin_port_connections(a->client) >=
-                    a->connections_max;
+    uint32_t count = a->http2_count + admin_port_connections(a->client);
+    bool is_spare = !admin_allows_connections(a->config.unread, count,
+                                              count < a->connections_max);
     if (is_spare && a->http2_spare_count == ADMIN_SPARE_MAX) {
         struct http2_page *oldest =
             container_of(a->http2_spares.next, struct http2_page, in_spares);
+        unread_refuse(a->config.unread, REFUSAL_CONNECTIONS, slice_str(""),
+                      "too many HTTP/2 requests are open");
         admin_request_cancel(oldest->request);
         http2_post(oldest->stream_loop, (struct http2_note){oldest, http2_cut});
         http2_forget_request(oldest);
@@ -388,10 +391,14 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
     for (const struct grpc_header *h = rq->headers; h; h = h->next) {
         p->head_bytes += sizeof *h + h->name.size + h->value.size;
     }
-    bool is_crowded = p->server->stream_count++ >= p->server->streams_max;
+    uint64_t count = p->server->stream_count++;
+    bool is_crowded = !admin_allows_connections(rq->unread, count,
+                                                count < p->server->streams_max);
     if ((is_crowded && h2_conn_stream_count(st->conn) > FEW_STREAMS) ||
         (p->head_bytes > ADMIN_SHORT_HEAD_BYTES &&
          p->server->posted_bytes > POSTED_BYTES_MAX)) {
+        unread_refuse(rq->unread, REFUSAL_CONNECTIONS, slice_str(rq->remote),
+                      "too many HTTP/2 requests are open");
         h2_stream_reset(st, NGHTTP2_REFUSED_STREAM);
         return p;
     }

@@ -148,6 +148,14 @@ bool admin_checks_route(struct admin_request *rq);
 void admin_count_long_head(struct admin *a, int64_t bytes);
 /* admin.c */
 uint32_t admin_connections_max(uint64_t memory_bytes);
+/* Whether there is memory for more than `count` connections or HTTP/2 requests.
+ */
+static inline bool admin_allows_connections(const struct unread *u,
+                                            uint64_t count, bool is_in_budget)
+{
+    return unread_allows(u, UNREAD_LASTING, count * ADMIN_HEAD_BYTES,
+                         is_in_budget);
+}
 /* port.c: counts the connections within the limit; 0 if `port` is NULL. */
 uint32_t admin_port_connections(const struct admin_port *port);
 

@@ -20,7 +20,6 @@
 #include <sys/socket.h>
 
 #include "base/err.h"
-#include "base/log.h"
 #include "base/mem.h"
 
 enum {
@@ -69,10 +68,13 @@ static bool admin_port_has_room(const struct admin_port *port)
 {
     const struct admin *a = port->admin;
     uint32_t http2 = port->is_metrics_only ? 0 : a->http2_count;
-    return port->connections + http2 < a->connections_max &&
-           port->connections + port->tls_count / 2 + http2 <
-               a->config.memory_bytes / ADMIN_MEMORY_PER_CONNECTION &&
-           port->files < port->files_max;
+    uint64_t count = port->connections + http2;
+    bool is_in_budget =
+        count < a->connections_max &&
+        count + port->tls_count / 2 <
+            a->config.memory_bytes / ADMIN_MEMORY_PER_CONNECTION;
+    return port->files < port->files_max &&
+           admin_allows_connections(a->config.unread, count, is_in_budget);
 }
 
 static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
@@ -168,11 +170,8 @@ static struct admin_daemon *admin_port_pick_daemon(struct admin_port *port,
 /* False: too many displaced connections are not closed yet. */
 static bool admin_port_displace_spare(struct admin_port *port)
 {
-    if (!port->is_full) {
-        port->is_full = true;
-        log_warn("closing HTTP connections: too many are open",
-                 LOG_UINT("limit", port->connections + port->spares));
-    }
+    unread_refuse(port->admin->config.unread, REFUSAL_CONNECTIONS,
+                  slice_str(""), "too many HTTP connections are open");
     if (port->spares >= 2 * ADMIN_SPARE_MAX || list_empty(&port->spare_links)) {
         return false;
     }
@@ -200,7 +199,6 @@ void admin_port_add(struct admin_port *port, struct admin_link *link,
         free(link);
         return;
     }
-    port->is_full &= is_spare;
     struct admin_daemon *d = link->daemon =
         admin_port_pick_daemon(port, link->is_lenient);
     link->is_spare = is_spare;

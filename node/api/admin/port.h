@@ -32,8 +32,7 @@ struct admin_port {
     uint64_t large_left;
     uint32_t spares;
     struct list spare_links; /* those that are not displaced, oldest first */
-    bool is_full; /* it has been logged that connections are displaced */
-    struct list greetings; /* connections that greeting.c has not passed on */
+    struct list greetings;   /* connections that greeting.c has not passed on */
     struct admin_link *arriving; /* during MHD_add_connection() */
 };
 

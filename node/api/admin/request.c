@@ -69,7 +69,12 @@ static void admin_request_check_head(struct admin_request *rq)
     if (bytes <= ADMIN_SHORT_HEAD_BYTES) {
         return;
     }
-    if (a->long_head_bytes > a->config.memory_bytes / MEMORY_DIVISOR) {
+    if (!unread_allows(a->config.unread, UNREAD_LASTING, a->long_head_bytes,
+                       a->long_head_bytes <=
+                           a->config.memory_bytes / MEMORY_DIVISOR)) {
+        unread_refuse(a->config.unread, REFUSAL_MEMORY,
+                      slice_str(rq->head.remote),
+                      "too many open requests have long URLs or headers");
         rq->access = ADMIN_ACCESS_LONG_HEAD;
     } else {
         rq->long_head_bytes = (int64_t)bytes;
@@ -154,6 +159,8 @@ void admin_reply(struct admin_request *rq, int status,
 {
     static const char *const text[] = {"Content-Type", ADMIN_TEXT, NULL};
     if (!admin_page_has_room(rq->admin, body.size)) {
+        unread_refuse(rq->admin->config.unread, REFUSAL_MEMORY, slice_str(""),
+                      "too many responses are unread");
         status = 503;
         headers = text;
         body = slice_str("too many responses are unread; try again\n");

@@ -134,6 +134,18 @@ static void findings_check_tenants(struct findings *f)
     }
 }
 
+static void findings_check_refusals(struct findings *f,
+                                    const struct survey_member *m)
+{
+    enum { REPEATED = 3 };
+    if (m->report->recent_refusals >= REPEATED) {
+        findings_add(
+            f, FINDING_REQUESTS_REJECTED, m,
+            arena_printf(f->arena, "%" PRIu64, m->report->recent_refusals),
+            NULL);
+    }
+}
+
 /* ---- history and backups ---- */
 
 /* A client may compact instead of the members, as Kubernetes does. */
@@ -264,6 +276,7 @@ void findings_check_resources(struct findings *f)
         }
         findings_check_disk(f, m);
         findings_check_certificate(f, m);
+        findings_check_refusals(f, m);
         /* One command closes all members. */
         if (m->report->open_url[0] && !is_open) {
             findings_add(f, FINDING_OPEN_ACCESS, m, m->report->open_url, NULL);

@@ -155,6 +155,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
     [FINDING_MEMBER_SLOW] = {"member_slow", FINDING_WARNING, "{1}",
                              "writes will be slow if another member fails",
                              "check the disk, CPU and network on {name}"},
+    [FINDING_REQUESTS_REJECTED] =
+        {"requests_rejected", FINDING_WARNING,
+         "{name} has recently rejected {1} requests, watches or connections",
+         "some clients get errors or have to reconnect",
+         "look up the cause in its log; then add memory, raise the limit, or "
+         "reduce the client's load"},
     [FINDING_NOT_COMPACTED] =
         {"not_compacted", FINDING_WARNING,
          "the store holds {1} revisions and is not being compacted",

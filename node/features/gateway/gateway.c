@@ -117,9 +117,35 @@ void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
 
 /* ---- the gRPC call ---- */
 
+const char *gateway_refuse(struct gateway_call *c, enum refusal_reason reason,
+                           const char *text)
+{
+    unread_refuse(c->gateway->config.unread, reason, slice_str(""), text);
+    return text;
+}
+
+/* The transport copies the text, so it may take half of the free memory. */
+void gateway_limit_answer(struct gateway_call *c, size_t message_size)
+{
+    enum { GROWTH_MAX = 6, SMALL_BYTES = 1 << 20 };
+    int64_t size = (int64_t)message_size, max = GATEWAY_JSON_BYTES_MAX;
+    if (size > SMALL_BYTES) {
+        int64_t left =
+            unread_free_bytes(c->gateway->config.unread, 2 * GROWTH_MAX * size);
+        /* The message of a unary call is freed before that copy. */
+        bool is_unary = c->route && c->route->method.kind == GRPC_UNARY;
+        int64_t half = (left + (is_unary && size < left ? size : 0)) / 2;
+        int64_t least = 2 * GROWTH_MAX * SMALL_BYTES;
+        max = half < least ? least : half < max ? half : max;
+    }
+    c->answer.max =
+        (size_t)max > c->answer.capacity ? (size_t)max : c->answer.capacity;
+}
+
 static void gateway_on_message(void *ctx, struct slice message)
 {
     struct gateway_call *c = ctx;
+    gateway_limit_answer(c, message.size);
     if (c->route->method.kind != GRPC_UNARY) {
         gateway_stream_message(c, message);
     } else {
@@ -142,7 +168,8 @@ static void gateway_on_status(void *ctx, enum grpc_code code, const char *text)
     }
     if (code == GRPC_OK && c->json_err == ERR_TOO_LARGE) {
         code = GRPC_RESOURCE_EXHAUSTED;
-        text = GRPC_LOCAL_TOO_LARGE_TEXT;
+        text = gateway_refuse(c, REFUSAL_MEMORY, GRPC_NO_MEMORY_TEXT);
+        buf_release(&c->answer);
     } else if (code == GRPC_OK && c->json_err) {
         code = GRPC_INTERNAL;
         text = "the response could not be converted to JSON";
@@ -221,8 +248,8 @@ static void gateway_reject(struct gateway_call *c, const char *text)
 
 static void gateway_refuse_body(struct grpc_partial *p)
 {
-    gateway_reject(container_of(p, struct gateway_call, partial),
-                   GRPC_PARTIAL_TEXT);
+    struct gateway_call *c = container_of(p, struct gateway_call, partial);
+    gateway_reject(c, gateway_refuse(c, REFUSAL_MEMORY, GRPC_PARTIAL_TEXT));
 }
 
 /* White space between the messages of a stream must not count as an incomplete
@@ -286,7 +313,8 @@ void gateway_body(struct gateway_call *c, struct slice data)
         c->is_too_large = true;
     }
     if (gateway_takes_many(c) && gateway_turns_is_full(c)) {
-        gateway_reject(c, PROTO_TOO_MANY_REQUESTS_TEXT);
+        gateway_reject(
+            c, gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
         return;
     }
     if (gateway_takes_many(c) && gateway_turns_take(c)) {
@@ -317,8 +345,9 @@ void gateway_body_end(struct gateway_call *c)
     if (c->key) {
         gateway_key_body_end(c);
     } else if (gateway_turns_is_full(c)) {
-        gateway_call_fail(c, GRPC_RESOURCE_EXHAUSTED,
-                          PROTO_TOO_MANY_REQUESTS_TEXT);
+        gateway_call_fail(
+            c, GRPC_RESOURCE_EXHAUSTED,
+            gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
     } else if (gateway_turns_take(c)) {
         gateway_convert(c);
     }
@@ -427,9 +456,8 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     list_init(&c->in_turns);
     c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
     buf_init(&c->body, gateway_body_bytes_max(g, path));
-    size_t most = 2 * (size_t)grpc_local_bytes_max(g->config.server);
-    buf_init(&c->answer,
-             most < GATEWAY_JSON_BYTES_MAX ? most : GATEWAY_JSON_BYTES_MAX);
+    grpc_channel_limit_memory(c->channel, g->config.unread);
+    buf_init(&c->answer, GATEWAY_JSON_BYTES_MAX);
     gateway_metadata_read(&c->metadata, remote, headers);
     if (gateway_is_key_path(path)) {
         gateway_key_start(c, method, path, headers);

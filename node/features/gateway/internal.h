@@ -185,4 +185,10 @@ void gateway_call_open(struct gateway_call *c);
 /* Calls handler->end; the call is freed. */
 void gateway_call_end(struct gateway_call *c, bool is_complete);
 
+/* Records a refusal, and returns its text. */
+const char *gateway_refuse(struct gateway_call *c, enum refusal_reason reason,
+                           const char *text);
+/* Call before converting a message into c->answer. */
+void gateway_limit_answer(struct gateway_call *c, size_t message_size);
+
 #endif

@@ -38,7 +38,9 @@ static void key_queue_on_timer(void *ctx)
 static void key_queue_wait(struct key_queue *t, struct gateway_call *c)
 {
     if (!gateway_may_wait(c)) {
-        key_fail(c, GRPC_RESOURCE_EXHAUSTED, PROTO_TOO_MANY_REQUESTS_TEXT);
+        key_fail(
+            c, GRPC_RESOURCE_EXHAUSTED,
+            gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
         return;
     }
     gateway_wait_begin(c);

@@ -134,6 +134,8 @@ static void key_watch_begin_events(struct gateway_call *c)
  * moves past it. */
 static void key_watch_end_too_large(struct gateway_call *c, int64_t revision)
 {
+    gateway_refuse(c, REFUSAL_WATCH,
+                   "not enough memory to convert the events of one revision");
     buf_printf(&c->answer, "event: too_large\ndata: {\"revision\":%lld}\n",
                (long long)revision);
     key_watch_end_event(c, revision, true);
@@ -146,6 +148,7 @@ static void key_watch_send_events(struct gateway_call *c, struct slice message)
     struct buf *out = &c->answer;
     struct proto_field f;
     int64_t last = 0, revision = 0;
+    gateway_limit_answer(c, message.size);
     out->size = 0;
     while (proto_next(&message, &f) == 1) {
         if (f.number == WATCH_RESPONSE_HEADER) {

@@ -1,5 +1,6 @@
 /* Converts the messages of streaming calls, such as /v3/watch and
  * /v3/maintenance/snapshot. */
+#include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
 #include "proto/proto.h"
@@ -136,8 +137,15 @@ void gateway_stream_message(struct gateway_call *c, struct slice message)
     if (err) {
         grpc_client_cancel(c->rpc);
         c->rpc = NULL;
-        gateway_stream_status(c, GRPC_INTERNAL,
-                              "the response could not be converted to JSON");
+        if (err == ERR_TOO_LARGE) {
+            gateway_stream_status(
+                c, GRPC_RESOURCE_EXHAUSTED,
+                gateway_refuse(c, REFUSAL_MEMORY, GRPC_NO_MEMORY_TEXT));
+        } else {
+            gateway_stream_status(
+                c, GRPC_INTERNAL,
+                "the response could not be converted to JSON");
+        }
         return;
     }
     if (!c->has_head) {

@@ -105,6 +105,8 @@ static void send_close(struct websocket *ws, uint16_t reason)
 static void websocket_evict(struct grpc_partial *p)
 {
     struct websocket *ws = container_of(p, struct websocket, partial);
+    unread_refuse(ws->gateway->config.unread, REFUSAL_MEMORY, slice_str(""),
+                  GRPC_PARTIAL_TEXT);
     buf_release(&ws->decoder.message);
     send_close(ws, FRAME_CLOSE_TRY_AGAIN);
 }
@@ -128,11 +130,13 @@ static void websocket_on_body(void *ctx, struct slice data)
     while (data.size) {
         const uint8_t *end = memchr(data.data, '\n', data.size);
         size_t size = end ? (size_t)(end - data.data) : data.size;
-        if (buf_append_slice(&ws->line, slice_of(data.data, size)) != 0) {
+        if (end && ws->line.size == 0) {
+            send_frame(ws, FRAME_OPCODE_TEXT, slice_of(data.data, size));
+        } else if (buf_append_slice(&ws->line, slice_of(data.data, size)) !=
+                   0) {
             websocket_close(ws);
             return;
-        }
-        if (end) {
+        } else if (end) {
             websocket_send_line(ws);
         }
         data = slice_from(data, end ? size + 1 : size);

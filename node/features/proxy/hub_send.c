@@ -96,7 +96,7 @@ static struct bytes *hub_send_encode(const struct hub_watcher *w,
             put_event(e->hub->config.name_space, &e->list[i], w->prev_kv, &out);
         }
     }
-    struct bytes *b = out.size ? bytes_copy(buf_slice(&out)) : NULL;
+    struct bytes *b = out.size ? bytes_take_buf(&out) : NULL;
     buf_release(&out);
     return b;
 }

@@ -65,7 +65,7 @@ static const char *cut_prefixes(struct proxy_forward *f,
     struct buf out = BUF_INIT(UINT32_MAX);
     int err = name_space_rewrite(ns, what, answer, &out);
     if (err == 0) {
-        f->answer = bytes_copy(buf_slice(&out));
+        f->answer = bytes_take_buf(&out);
     }
     buf_release(&out);
     return err ? bad_answer : NULL;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/heap.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "internal.h"
@@ -182,6 +183,7 @@ static int start_upstream(struct proxy *p)
     const struct proxy_config *c = p->config;
     struct buf why = BUF_INIT(4096);
     struct upstream_config uc = {
+        .unread = &p->unread,
         .loop = p->loop,
         .dial_timeout_ms = PROXY_DIAL_MS,
         .keepalive_ms = c->dial_keepalive_ms,
@@ -347,6 +349,10 @@ int proxy_main(int argc, char **argv)
     if (proxy_config_load(&c, argc, argv, &status)) {
         process_drop_privileges(c.makes_certificate ? c.data_dir : NULL, NULL,
                                 proxy_may_need_root(&c));
+        if (!heap_keep_freed()) {
+            log_warn("cannot read /proc/self/statm; the proxy will limit "
+                     "requests by fixed budgets");
+        }
         status = proxy_run(&c);
     }
     proxy_config_release(&c);

@@ -37,6 +37,15 @@ static struct grpc_call *proxy_room_next(struct proxy *p)
     return w->call;
 }
 
+/* The next response may be large, and is copied. */
+static bool proxy_room_is_free(struct proxy *p)
+{
+    struct unread *u = &p->unread;
+    return unread_may_begin(u) &&
+           (unread_total(u) <= u->max ||
+            unread_request(u, 3 * (uint64_t)u->max, 0) != UNREAD_WAIT);
+}
+
 static void proxy_room_take(struct proxy *p, struct grpc_call *call)
 {
     grpc_call_set_meter(call, p); /* marks the call as counted */
@@ -49,7 +58,7 @@ bool proxy_room_intercept(void *ctx, struct grpc_call *call)
     if (!proxy_room_is_for(call)) {
         return true;
     }
-    if (rota_is_idle(&p->waiting) && unread_may_begin(&p->unread)) {
+    if (rota_is_idle(&p->waiting) && proxy_room_is_free(p)) {
         proxy_room_take(p, call);
         return true;
     }
@@ -73,7 +82,8 @@ static void proxy_room_retry(void *ctx)
 {
     struct proxy *p = ctx;
     struct grpc_call *call;
-    while (unread_may_begin(&p->unread) && (call = proxy_room_next(p))) {
+    while (!rota_is_idle(&p->waiting) && proxy_room_is_free(p) &&
+           (call = proxy_room_next(p))) {
         if (grpc_call_alive(call)) {
             proxy_room_take(p, call);
             grpc_call_resume(call);
@@ -81,6 +91,7 @@ static void proxy_room_retry(void *ctx)
         grpc_call_unref(call);
     }
     if (!rota_is_idle(&p->waiting)) {
+        unread_note_wait(&p->unread);
         timer_start(p->room, UNREAD_RETRY_MS, 0);
     }
 }

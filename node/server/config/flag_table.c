@@ -92,7 +92,8 @@ static const struct flag core_flags[] = {
      FLAG_UINT, FLAG_WORKS, 0, FLAGS_LIMITS},
     {"max-write-work-bytes", "0",
      "maximum number of bytes that one write may read or change, counting 256 "
-     "for each key; 0 means a quarter of memory, up to 1 GiB",
+     "for each key; 0 means no limit, or a quarter of memory (up to 1 GiB) "
+     "once any quota or limit is set",
      AT(max_write_work_bytes), FLAG_UINT, FLAG_WORKS, 0, FLAGS_LIMITS},
     {"max-concurrent-streams", "4294967295",
      "maximum number of concurrent streams on each client connection",

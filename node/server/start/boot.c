@@ -371,6 +371,7 @@ static void boot_limit_log(struct raft_config *c)
      * an entry's data has a header and is allocated on its own. */
     c->entry_overhead_bytes = 3 * sizeof(struct raft_entry) + 40;
     c->log_bytes_accepted_max = c->log_bytes_max + affordable;
+    c->log_bytes_max = eighth < c->log_bytes_max ? eighth : c->log_bytes_max;
     c->log_bytes_reserve =
         (eighth < c->log_bytes_waited_max ? eighth : c->log_bytes_waited_max) /
         2 * 3;

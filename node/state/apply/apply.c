@@ -60,7 +60,6 @@ int apply_new(const struct apply_config *config, struct apply **ret_apply)
     a->auth = auth_new(&config->tokens);
     a->limits = limits_new(a->auth, a->lessor);
     arena_init(&a->arena);
-    buf_init(&a->scratch, APPLY_BODY_BYTES_MAX);
     a->allocator = (ProtobufCAllocator){apply_arena_get, arena_drop, &a->arena};
     int err = apply_load(a);
     if (err) {
@@ -77,7 +76,6 @@ void apply_free(struct apply *a)
         limits_free(a->limits);
         auth_free(a->auth);
         arena_release(&a->arena);
-        buf_release(&a->scratch);
         free(a->alarms);
         free(a);
     }

@@ -247,12 +247,17 @@ struct apply_write {
     const Pb__TxnRequest *txn;
     int64_t revoked_lease;
     struct slice message; /* the encoded request */
+    /* Leaves out the ranges that take time but little memory, so the work is
+     * incomplete. */
+    bool is_memory_only;
 };
 
 /* What is known about a write without reading the store. */
 struct apply_shape {
-    uint64_t work;  /* The work of handling the request's own bytes. */
-    uint64_t added; /* The work of reading everything that the write puts. */
+    uint64_t work;   /* The work of handling the request's own bytes. */
+    uint64_t added;  /* The work of reading everything that the write puts. */
+    uint64_t memory; /* The bytes for the request, and for a revocation. */
+    uint32_t range_count;
     /* How often the write reads or copies the value of a single key. */
     uint32_t value_count;
     uint32_t span_count; /* The number of such keys and of ranges. */
@@ -267,6 +272,7 @@ struct apply_shape {
 struct apply_shape apply_shape_of(const struct apply *a,
                                   const struct apply_write *w);
 uint64_t apply_revocation_work(const struct apply *a, int64_t lease);
+uint64_t apply_revocation_memory(const struct apply *a, int64_t lease);
 
 /* Reads the store in steps, as the write would. */
 struct apply_weighing {
@@ -278,6 +284,10 @@ struct apply_weighing {
     uint32_t depth;
     uint64_t work;  /* The work that the steps have found so far. */
     uint64_t bytes; /* An upper bound of the size of the response. */
+    uint64_t
+        history_work; /* The part of `work` for keys that no longer exist. */
+    uint64_t
+        memory; /* The bytes for changes and sorting, without the response. */
 };
 /* The keys of the write must outlive the weighing. */
 void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
@@ -287,5 +297,8 @@ void apply_weigh_begin(const struct apply *a, const struct apply_write *w,
  * mvcc_range(). */
 int apply_weigh_step(struct mvcc *m, struct apply_weighing *g);
 void apply_weigh_end(struct apply_weighing *g);
+/* The memory that the changes of a committed entry will take. This reads its
+ * ranges in one step. */
+uint64_t apply_entry_memory(const struct apply *a, struct slice data);
 
 #endif

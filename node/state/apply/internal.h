@@ -23,7 +23,6 @@ struct apply {
     /* The response is too large and is dropped; the entry still takes effect.
      */
     bool overflow;
-    struct buf scratch; /* deleted KeyValues, which follow their count */
     ProtobufCAllocator allocator; /* allocates from `arena` */
 };
 

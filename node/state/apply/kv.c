@@ -140,28 +140,36 @@ static void deleted(void *ctx, const struct mvcc_kv *kv)
     }
 }
 
+/* The count precedes the deleted pairs, which begin at `mark`. */
+static int apply_insert_count(struct buf *body, size_t mark, int64_t count)
+{
+    uint8_t field[1 + VARINT_SIZE_MAX];
+    size_t size = (size_t)(proto_u64(field, DELETE_RANGE_RESPONSE_DELETED,
+                                     (uint64_t)count) -
+                           field);
+    int err = buf_reserve(body, size);
+    if (err == 0 && size) {
+        memmove(body->data + mark + size, body->data + mark, body->size - mark);
+        memcpy(body->data + mark, field, size);
+        body->size += size;
+    }
+    return err;
+}
+
 int apply_do_delete(struct apply *a, const struct proto_delete *del,
                     struct buf *body)
 {
     bool pairs = del->prev_kv && body;
-    buf_reset(&a->scratch, 1 << 16);
-    a->scratch.max = pairs ? body->max - body->size : a->scratch.max;
-    struct delete_run run = {.a = a, .body = pairs ? &a->scratch : NULL};
+    size_t mark = body ? body->size : 0;
+    struct delete_run run = {.a = a, .body = pairs ? body : NULL};
     int64_t count = 0;
     int err = mvcc_delete_range(*a->mvcc, del->key, del->end, pairs, deleted,
                                 &run, &count);
     if (err || !body) {
         return err;
     }
-    err = run.err;
-    err = err ? err
-              : proto_add_u64(body, DELETE_RANGE_RESPONSE_DELETED,
-                              (uint64_t)count);
-    if (err == 0 && pairs) {
-        err = buf_append_slice(body, buf_slice(&a->scratch));
-    }
-    buf_reset(&a->scratch, 1 << 16);
-    return apply_check_overflow(a, err);
+    return apply_check_overflow(
+        a, run.err ? run.err : apply_insert_count(body, mark, count));
 }
 
 int apply_delete(struct apply *a, struct slice message, struct apply_out *out)

@@ -347,6 +347,9 @@ int apply_range(struct apply *a, const struct proto_range *range,
     job.is_store_pinned = true;
     while (err == 0 && !job.done) {
         err = apply_range_step(*a->mvcc, &job, body);
+        if (err == 0 && apply_range_held_bytes(&job) > body->max) {
+            err = ERR_TOO_LARGE;
+        }
     }
     apply_range_end(&job);
     return err;

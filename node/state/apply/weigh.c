@@ -1,4 +1,4 @@
-/* Estimates the work of a write before it is proposed. */
+/* Estimates the work and the memory of a write before it is proposed. */
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -20,12 +20,14 @@ enum {
 struct apply_span {
     struct slice key, end;
     int64_t revision;
-    /* At most so many values are read; 0: all. They may be any of the range,
-     * because others can be deleted first. */
+    /* At most so many values are returned; 0: all. They may be any of the
+     * range, because others can be deleted first. */
     int64_t limit;
     uint64_t sum, largest, counted; /* sizes of records */
     uint32_t value_copies;          /* 0: no value is read */
-    uint32_t level;   /* the number of nested Txns around the operation */
+    uint32_t level; /* the number of nested Txns around the operation */
+    bool is_sorted;
+    bool reads_all;   /* The limit does not reduce the work. */
     bool is_returned; /* the response has the keys */
     bool is_deleted;  /* each key gets a tombstone and an event */
 };
@@ -37,7 +39,14 @@ uint64_t apply_revocation_work(const struct apply *a, int64_t lease)
     return lease ? 2 * lease_key_bytes(a->lessor, lease, MVCC_ROW_WORK) : 0;
 }
 
+uint64_t apply_revocation_memory(const struct apply *a, int64_t lease)
+{
+    return lease_key_bytes(a->lessor, lease,
+                           MVCC_TOMBSTONE_BYTES + sizeof(struct slice));
+}
+
 struct weigh_walk {
+    bool is_memory_only;
     const struct apply *apply;
     struct apply_shape shape;
     struct apply_span *spans; /* NULL: the spans are only counted */
@@ -50,6 +59,13 @@ static void weigh_add(struct weigh_walk *w, struct apply_span span)
     if (span.end.size == 0 && span.value_copies == 0) {
         return;
     }
+    /* Taking a lock reads such a range, which may have a long history. */
+    if (w->is_memory_only && span.end.size && !span.is_deleted &&
+        (!span.is_returned || span.limit == 1)) {
+        w->shape.value_count += span.is_returned;
+        return;
+    }
+    w->shape.range_count += span.end.size > 0;
     w->shape.needs_weighing |= span.end.size > 0 || span.revision > 0 ||
                                (w->level > 1 && span.is_returned);
     span.level = w->level;
@@ -67,7 +83,9 @@ static void weigh_add_put(struct weigh_walk *w, const struct proto_put *put)
     if (lease_work > w->shape.lease_work) {
         w->shape.lease_work = lease_work;
     }
-    w->shape.leased += put->lease ? 2 * (MVCC_ROW_WORK + put->key.size) : 0;
+    if (put->lease && !lease_has_key(w->apply->lessor, put->lease, put->key)) {
+        w->shape.leased += 2 * (MVCC_ROW_WORK + put->key.size);
+    }
     w->shape.added += MVCC_ROW_WORK + 2 * put->key.size + put->value.size;
     weigh_add(w, (struct apply_span){.key = put->key,
                                      .value_copies = copies,
@@ -87,13 +105,15 @@ static void weigh_add_range(struct weigh_walk *w, const struct proto_range *r)
 {
     bool is_index_only = r->count_only || apply_range_is_index_only(r);
     bool reads_all = apply_range_is_filtered(r) || apply_range_is_sorted(r);
-    weigh_add(w, (struct apply_span){.key = r->key,
-                                     .end = r->end,
-                                     .revision = r->revision,
-                                     .limit = reads_all ? 0 : r->limit,
-                                     .value_copies =
-                                         !is_index_only || r->end.size == 0,
-                                     .is_returned = !r->count_only});
+    weigh_add(w, (struct apply_span){
+                     .key = r->key,
+                     .end = r->end,
+                     .revision = r->revision,
+                     .limit = r->limit,
+                     .value_copies = !is_index_only || r->end.size == 0,
+                     .is_sorted = apply_range_is_sorted(r) && !r->count_only,
+                     .reads_all = reads_all,
+                     .is_returned = !r->count_only});
 }
 
 static void weigh_add_txn(struct weigh_walk *w, const Pb__TxnRequest *txn);
@@ -148,6 +168,7 @@ static struct apply_shape weigh_walk(const struct apply *a,
                                      struct apply_span *spans)
 {
     struct weigh_walk w = {.apply = a,
+                           .is_memory_only = write->is_memory_only,
                            .shape.work = REQUEST_COPIES * write->message.size,
                            .spans = spans};
     if (write->put) {
@@ -156,9 +177,12 @@ static struct apply_shape weigh_walk(const struct apply *a,
         weigh_add_delete(&w, write->del);
     } else if (write->txn) {
         weigh_add_txn(&w, write->txn);
-    } else {
+    }
+    w.shape.memory = w.shape.work;
+    if (write->revoked_lease) {
         w.shape.work +=
             MVCC_ROW_WORK + apply_revocation_work(a, write->revoked_lease);
+        w.shape.memory += apply_revocation_memory(a, write->revoked_lease);
     }
     return w.shape;
 }
@@ -237,6 +261,7 @@ static bool weigh_skip(void *ctx, struct slice key)
 {
     struct weigh_step *s = ctx;
     s->weighing->work += MVCC_ROW_WORK + key.size;
+    s->weighing->history_work += MVCC_ROW_WORK + key.size;
     return weigh_continue(s, key, 0);
 }
 
@@ -255,7 +280,16 @@ static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
         (is_limited ? (uint64_t)span->limit * each : span->sum) - span->counted;
     span->counted += more;
     s->weighing->work +=
-        row + (span->is_deleted ? row : 0) + span->value_copies * more;
+        row + (span->is_deleted ? row : 0) +
+        span->value_copies *
+            (span->reads_all ? size + WEIGH_RESPONSE_ROW : more);
+    if (span->is_deleted) {
+        s->weighing->memory += MVCC_TOMBSTONE_BYTES + kv->key.size;
+    } else if (span->is_sorted) {
+        s->weighing->memory += sizeof *kv + kv->key.size;
+    } else if (span->value_copies == KEPT_VALUE_COPIES) {
+        s->weighing->memory += (KEPT_VALUE_COPIES - 1) * more;
+    }
     if (span->is_returned) {
         s->weighing->bytes += more;
         s->weighing->work += more * span->level / MOVE_DIVISOR;
@@ -315,4 +349,39 @@ void apply_weigh_end(struct apply_weighing *g)
     free(g->spans);
     buf_release(&g->from);
     *g = (struct apply_weighing){0};
+}
+
+/* ---- committed entries ---- */
+
+static void weigh_note_lease(void *write, int64_t lease)
+{
+    ((struct apply_write *)write)->revoked_lease = lease;
+}
+
+uint64_t apply_entry_memory(const struct apply *a, struct slice data)
+{
+    struct apply_write w = {.is_memory_only = true};
+    struct proto_delete del;
+    Pb__TxnRequest *txn = NULL;
+    uint32_t kind = apply_kind(data, &w.message);
+    if (kind == ENTRY_DELETE_RANGE &&
+        proto_decode_delete(w.message, &del) == 0) {
+        w.del = &del;
+    } else if (kind == ENTRY_TXN &&
+               apply_txn_depth(w.message) <= APPLY_TXN_DEPTH_MAX) {
+        w.txn = txn =
+            pb__txn_request__unpack(NULL, w.message.size, w.message.data);
+    } else if (kind == ENTRY_LEASE_REVOKE) {
+        apply_each_lease(data, weigh_note_lease, &w);
+    }
+    const struct apply_shape shape = apply_shape_of(a, &w);
+    struct apply_weighing g;
+    apply_weigh_begin(a, &w, &shape, &g);
+    /* Applying the entry will report an error of the store. */
+    while (g.at < g.count && apply_weigh_step(*a->mvcc, &g) == 0) {
+    }
+    uint64_t bytes = shape.memory + g.memory;
+    apply_weigh_end(&g);
+    pb__txn_request__free_unpacked(txn, NULL);
+    return bytes;
 }

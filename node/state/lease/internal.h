@@ -41,6 +41,9 @@ struct lessor {
     struct lease_heap heap; /* all leases; empty when not primary */
     size_t checkpoint_at;   /* slot where lease_checkpoints_due() continues */
     bool primary;
+    uint64_t key_bytes; /* the sum over all leases */
+    /* The lease with the most keys, as far as that is known; may be NULL. */
+    const struct lease *largest;
     uint64_t grace_ms;
     /* Leases whose TTL ended before this time stay expired if the grace period
      * grows. */
@@ -65,6 +68,8 @@ void lease_heap_moved(struct lease_heap *h, struct lease *lease);
 struct lease_key *lease_find_key(const struct lessor *l, struct slice key,
                                  uint64_t hash);
 void lease_drop_keys(struct lessor *l, struct lease *lease);
+/* Call after removing the largest lease, which had `key_count` keys. */
+void lease_replace_largest(struct lessor *l, size_t key_count);
 
 /* ERR_CORRUPT: the row is malformed. */
 int lease_row_decode(struct slice row, int64_t *ret_id, int64_t *ret_ttl_s,

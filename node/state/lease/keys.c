@@ -7,6 +7,10 @@
 #include "base/err.h"
 #include "internal.h"
 
+/* The memory of a lease, and of a key without its text. This includes the nodes
+ * and slots that refer to them, and the allocator's overhead. */
+enum { LEASE_BYTES = 200, LEASED_KEY_BYTES = 96 };
+
 struct lease_key *lease_find_key(const struct lessor *l, struct slice key,
                                  uint64_t hash)
 {
@@ -38,6 +42,28 @@ static void lease_unlink_key(struct lease_key *k)
     lease->key_bytes -= k->size;
 }
 
+static void lease_note_size(struct lessor *l, const struct lease *lease)
+{
+    if (l->largest == NULL || lease->key_count > l->largest->key_count) {
+        l->largest = lease;
+    }
+}
+
+void lease_replace_largest(struct lessor *l, size_t key_count)
+{
+    /* The search must cost less than deleting the keys did. */
+    enum { SLOTS_PER_KEY = 64 };
+    l->largest = NULL;
+    if (l->leases.capacity > SLOTS_PER_KEY * key_count) {
+        return;
+    }
+    for (size_t i = 0; i < l->leases.capacity; i++) {
+        if (l->leases.slots[i].id) {
+            lease_note_size(l, l->leases.slots[i].value);
+        }
+    }
+}
+
 int lease_attach(struct lessor *l, int64_t id, struct slice key)
 {
     struct lease *lease = lease_find(l, id);
@@ -59,11 +85,13 @@ int lease_attach(struct lessor *l, int64_t id, struct slice key)
             memcpy(k->data, key.data, key.size);
         }
         table_add(&l->keys, &k->link, hash);
+        l->key_bytes += key.size;
     }
     k->lease = lease;
     mem_check(tsearch(k, &lease->keys, lease_compare_keys));
     lease->key_count++;
     lease->key_bytes += k->size;
+    lease_note_size(l, lease);
     return 0;
 }
 
@@ -77,6 +105,7 @@ void lease_detach(struct lessor *l, int64_t id, struct slice key)
     struct lease_key *k = lease_find_key(l, key, table_hash(key));
     if (k && k->lease->id == id) {
         table_remove(&l->keys, &k->link);
+        l->key_bytes -= key.size;
         lease_unlink_key(k);
         free(k);
     }
@@ -94,6 +123,7 @@ void lease_drop_keys(struct lessor *l, struct lease *lease)
     twalk_r(lease->keys, lease_forget_key, &l->keys);
     tdestroy(lease->keys, free);
     lease->keys = NULL;
+    l->key_bytes -= lease->key_bytes;
     lease->key_count = lease->key_bytes = 0;
 }
 
@@ -156,4 +186,21 @@ uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each)
 {
     const struct lease *lease = lease_find(l, id);
     return lease ? lease->key_bytes + lease->key_count * each : 0;
+}
+
+bool lease_has_key(const struct lessor *l, int64_t id, struct slice key)
+{
+    const struct lease_key *k = lease_find_key(l, key, table_hash(key));
+    return k && k->lease->id == id;
+}
+
+uint64_t lease_memory_bytes(const struct lessor *l)
+{
+    return l->leases.count * LEASE_BYTES + l->keys.count * LEASED_KEY_BYTES +
+           l->key_bytes;
+}
+
+int64_t lease_largest(const struct lessor *l)
+{
+    return l->largest ? l->largest->id : 0;
 }

@@ -33,6 +33,7 @@ static void lease_clear(struct lessor *l)
     idmap_release(&l->leases);
     l->leases = (struct idmap){0};
     table_release(&l->keys);
+    l->largest = NULL;
     l->primary = false;
 }
 
@@ -119,9 +120,12 @@ int lease_revoke(struct lessor *l, int64_t id)
     if (!lease) {
         return ERR_LEASE_NOT_FOUND;
     }
+    idmap_take(&l->leases, (uint64_t)id);
+    if (lease == l->largest) {
+        lease_replace_largest(l, lease->key_count);
+    }
     lease_drop_keys(l, lease);
     lease_heap_remove(&l->heap, lease);
-    idmap_take(&l->leases, (uint64_t)id);
     lease_row_drop(l, id);
     free(lease);
     l->stats.revoked_total++;

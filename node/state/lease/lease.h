@@ -82,6 +82,12 @@ bool lease_seek_key(const struct lessor *l, int64_t id, struct slice from,
 /* The size of the attached keys, plus `each` for each of them; 0 if there is no
  * such lease. */
 uint64_t lease_key_bytes(const struct lessor *l, int64_t id, uint64_t each);
+bool lease_has_key(const struct lessor *l, int64_t id, struct slice key);
+/* The memory of all leases and their keys. */
+uint64_t lease_memory_bytes(const struct lessor *l);
+/* The lease with the most keys; 0: none. It may miss a lease that has not grown
+ * since a larger one lost its keys. */
+int64_t lease_largest(const struct lessor *l);
 
 /* ---- leader ---- */
 /* This member became leader: each lease expires after extend_ms plus its TTL,

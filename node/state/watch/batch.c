@@ -9,6 +9,8 @@
 
 enum { PAIRS_KEPT_MAX = 1 << 18 }; /* the arrays of a larger batch are freed */
 
+enum { RECORD_OVERHEAD = 32 }; /* struct bytes, and the allocator's header */
+
 static void watch_batch_free_arrays(struct watch_batch *b)
 {
     free(b->events);
@@ -32,7 +34,8 @@ void watch_batch_reset(struct watch_batch *b)
         bytes_unref(b->slots[i].join.bytes);
     }
     b->event_count = b->pair_count = b->slot_count = 0;
-    b->bytes = 0;
+    b->bytes = b->memory = b->encoded_bytes = 0;
+    b->is_full = false;
     if (b->pair_capacity > PAIRS_KEPT_MAX) {
         watch_batch_free_arrays(b);
     }
@@ -71,6 +74,8 @@ static uint32_t watch_batch_add_pair(struct watch_batch *b, struct watcher *w,
         slot->first = b->pair_count;
     }
     slot->last = b->pair_count;
+    slot->count++;
+    b->memory += sizeof *b->pairs;
     return slot->lead;
 }
 
@@ -83,6 +88,7 @@ static uint32_t keep_event(struct watch_batch *b, const struct mvcc_event *e)
         .tombstone = e->tombstone,
         .created = !e->tombstone && e->create_revision == e->mod_revision,
     };
+    b->memory += sizeof *b->events + RECORD_OVERHEAD + e->record->size;
     return b->event_count++;
 }
 
@@ -133,13 +139,29 @@ void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event)
     struct watch_batch *b = &h->batch;
     uint64_t max = h->config.work_max, spent = b->spent->matching;
     uint64_t work = WATCH_VISIT_WORK + event->key.size / WATCH_COMPARED_BYTES;
-    struct batch_addition f = {.hub = h,
-                               .event = event,
-                               .visits_max =
-                                   WATCH_FREE_WATCHERS +
-                                   (spent < max ? (max - spent) / work : 0)};
+    struct batch_addition f = {
+        .hub = h,
+        .event = event,
+        .visits_max = b->is_full
+                          ? 0
+                          : WATCH_FREE_WATCHERS +
+                                (spent < max ? (max - spent) / work : 0)};
     b->surplus_count = 0;
     watch_groups_of(h, b->audience, event->key, watch_batch_add_group, &f);
     b->spent->matching += f.visits * work;
     h->stats.work_total += f.visits * work;
+}
+
+void watch_batch_truncate(struct watch_batch *b, struct watch_slot *slot,
+                          int64_t revision)
+{
+    uint32_t *link = &slot->first;
+    slot->count = slot->last = 0;
+    while (*link &&
+           b->events[b->pairs[*link - 1].event].mod_revision < revision) {
+        slot->count++;
+        slot->last = *link;
+        link = &b->pairs[*link - 1].next;
+    }
+    *link = 0;
 }

@@ -56,6 +56,10 @@ void watch_check(const struct watch_hub *h)
     {
         queued++;
     }
+    list_each(jt, safer, &h->starved)
+    {
+        queued++;
+    }
     assert(count == h->stats.watcher_count && count == h->ids.count);
     assert(unsynced == h->stats.unsynced_count && unsynced == queued + offload);
     assert(ready == h->ready);

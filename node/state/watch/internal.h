@@ -22,6 +22,10 @@ enum { WATCH_FREE_WATCHERS = 8, WATCH_FREE_BYTES = 16 << 10 };
 /* The largest response while memory is short: the largest event fits. */
 enum { WATCH_SHORT_RESPONSE_BYTES = 4 << 20 };
 
+/* Only a catch-up pass of the main hub collects more events than this, because
+ * it can wait for their memory. */
+enum { WATCH_BATCH_EVENTS_MAX = 2 * WATCH_PASS_EVENTS_MAX };
+
 /* The part of watch_config.work_max that is used. */
 struct watch_spent {
     uint64_t matching, encoding;
@@ -61,6 +65,8 @@ struct watcher {
     int64_t id;
     int64_t next_revision; /* first revision whose events it has not received */
     uint32_t batch;        /* index + 1 of its slot in the current batch */
+    /* The memory that it has waited for at `next_revision`; 0: none. */
+    uint32_t wanted_mib : 23;
     bool progress_notify : 1;
     bool prev_kv : 1;
     bool fragment : 1;
@@ -91,6 +97,7 @@ struct watch_stream {
     uint8_t progress_doublings;
     bool was_blocked; /* `blocked` when notifications were due the last time */
     bool blocked;     /* its queue is full */
+    bool is_json;
     watch_emit *emit;
     void *ctx;
 };
@@ -101,6 +108,8 @@ struct watch_event {
     int64_t mod_revision;
     bool tombstone;
     bool created;
+    bool is_measured;        /* `prev_size` is valid */
+    uint32_t prev_size;      /* 0: there is no previous version */
     struct bytes *plain;     /* the `events` field without prev_kv */
     struct bytes *with_prev; /* the `events` field with prev_kv */
 };
@@ -126,7 +135,8 @@ struct watch_slot {
     struct watcher *watcher;
     uint32_t first; /* index + 1 of the first pair */
     uint32_t last;  /* index + 1 of the last pair */
-    uint32_t lead;  /* index + 1 of the slot with the `join` of its group */
+    uint32_t count;
+    uint32_t lead; /* index + 1 of the slot with the `join` of its group */
     struct watch_join join; /* used only in the first slot of a group */
 };
 
@@ -139,6 +149,11 @@ struct watch_batch {
     struct watch_slot *slots;
     uint32_t slot_count, slot_capacity;
     uint64_t bytes;
+    uint64_t
+        memory; /* an estimate for the events, their records and the pairs */
+    uint64_t encoded_bytes; /* in `plain` and `with_prev` of the events */
+    bool
+        is_full; /* Further events find all their watchers beyond the budget. */
     enum watch_audience audience;
     struct watch_spent *spent;
     /* The watchers that the last event has found beyond the budget. */
@@ -160,6 +175,10 @@ struct watch_hub {
      * unless memory is short.
      */
     struct list unsynced, crowded;
+    /* Those that wait for memory (large.c) are in neither queue. `ready`
+     * includes `starved_count` of them, which is corrected at each tick. */
+    struct list starved;
+    uint64_t starved_count;
     bool is_turn_of_crowded;
     bool has_left_out;        /* see watch_choose_pass() */
     uint64_t ready;           /* number of these whose stream is not full */
@@ -216,13 +235,25 @@ void watch_batch_reset(struct watch_batch *b);
  * has to take the batch's `surplus` out of the audience. */
 void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event);
 
+/* Removes the events from `revision` on from a watcher's list. */
+void watch_batch_truncate(struct watch_batch *b, struct watch_slot *slot,
+                          int64_t revision);
+
 /* response.c */
 /* Sends a watcher its events of the batch, if the budget allows it. `rank`: the
  * number of watchers before it in the batch. The watcher needs the history from
  * the returned revision on, or INT64_MAX if it got all events. If it got none,
- * slot->first is 0 afterwards. 0: it was canceled, and is freed. */
+ * slot->first is 0 afterwards. 0: it waits for memory. */
 int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
                       uint32_t rank, int64_t revision);
+
+/* large.c */
+/* Takes a watcher of the pass out of its queue, until there is memory for the
+ * batch and `bytes` more. */
+void watch_await_memory(struct watcher *w, uint64_t bytes);
+#define WATCH_UNSENDABLE UINT64_MAX /* for `bytes`: no memory would help */
+/* Returns such watchers to the queue, or cancels them. */
+void watch_check_starved(struct watch_hub *h);
 
 /* offload.c */
 /* Stops the other thread, because one of the detached watchers is removed. */
@@ -243,6 +274,9 @@ void watch_sync(struct watcher *w);
 void watch_drop(struct watcher *w);
 /* The same with a response; `reason` may be NULL. */
 void watch_end(struct watcher *w, const char *reason);
+/* The same with a response that makes the client list its keys again. */
+void watch_end_compacted(struct watcher *w, int64_t compact_revision,
+                         const char *reason);
 /* Whether the watcher's start revision is above `revision`. */
 bool watch_is_early(const struct watcher *w, int64_t revision);
 /* The watcher has received all events below this revision. */

@@ -16,14 +16,13 @@ struct watch_hub *watch_new(const struct watch_config *config)
     struct watch_hub *h = mem_zalloc(sizeof *h);
     h->config = *config;
     h->config.work_max = config->work_max ? config->work_max : UINT64_MAX;
-    h->config.revision_bytes_max =
-        config->revision_bytes_max ? config->revision_bytes_max : UINT64_MAX;
     h->mvcc = config->mvcc;
     h->revision = mvcc_revision(*h->mvcc);
     h->rng.state = config->seed;
     list_init(&h->streams);
     list_init(&h->unsynced);
     list_init(&h->crowded);
+    list_init(&h->starved);
     return h;
 }
 
@@ -76,17 +75,14 @@ void watch_notify(struct watch_hub *h)
     if (h->stats.watcher_count == 0) {
         return;
     }
-    uint32_t count;
-    const struct mvcc_event *events = mvcc_events(*h->mvcc, &count);
-    if (count == 0) {
-        return;
-    }
     struct watch_batch *b = &h->batch;
-    int64_t revision = events[0].mod_revision;
+    int64_t revision = h->revision;
     b->audience = WATCH_LIVE;
     b->spent = &h->live;
-    for (uint32_t i = 0; i < count; i++) {
-        watch_batch_add(h, &events[i]);
+    struct mvcc_event event;
+    for (uint32_t i = 0; mvcc_get_event(*h->mvcc, i, &event); i++) {
+        b->is_full = b->event_count >= WATCH_BATCH_EVENTS_MAX;
+        watch_batch_add(h, &event);
         for (uint32_t k = 0; k < b->surplus_count; k++) {
             watch_unsync(b->surplus[k], revision);
             move_to_end(&h->crowded, b->surplus[k]);
@@ -121,6 +117,8 @@ struct pass {
     uint32_t sent_revisions; /* revisions with events for a watcher */
     uint32_t events_before;  /* events in the batch before `revision` */
     bool is_late;            /* see mvcc_time_slice_is_over() */
+    bool is_abandoned;       /* no watcher gets the events of this pass */
+    uint64_t checked_bytes;  /* the batch's memory at the last check */
     bool cut;                /* the pass ended early, before `revision` */
 };
 
@@ -132,6 +130,29 @@ static bool pass_full(const struct pass *p)
            b->pair_count >= WATCH_PASS_PAIRS_MAX ||
            b->spent->matching > p->hub->config.work_max / 2 ||
            b->bytes >= WATCH_PASS_BYTES_MAX;
+}
+
+/* A pass cannot end within a revision. If memory runs out there, only the first
+ * watcher gets further events, unless it is the cause. */
+static bool watch_pass_has_memory(struct pass *p)
+{
+    enum { CHECK_BYTES = 1 << 20 };
+    struct watch_hub *h = p->hub;
+    struct watch_batch *b = &h->batch;
+    if (b->memory <= UNREAD_LARGE_BYTES ||
+        b->memory < p->checked_bytes + CHECK_BYTES) {
+        return true;
+    }
+    if (h->is_offload) {
+        h->too_large = p->revision;
+        return false;
+    }
+    if (b->is_full) {
+        return false;
+    }
+    p->checked_bytes = b->memory;
+    b->is_full = unread_free_bytes(h->config.unread, CHECK_BYTES) < CHECK_BYTES;
+    return true;
 }
 
 static bool watch_read_event(void *ctx, const struct mvcc_event *event)
@@ -146,6 +167,10 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
             return false;
         }
     }
+    if (!watch_pass_has_memory(p)) {
+        p->is_abandoned = true;
+        return false;
+    }
     p->read++;
     p->is_late = mvcc_time_slice_is_over(*p->hub->mvcc, event->record->size) ||
                  p->is_late;
@@ -155,18 +180,6 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
         move_to_end(&p->hub->crowded, p->hub->batch.surplus[i]);
     }
     return true;
-}
-
-static void cancel_compacted(struct watcher *w, int64_t compact_revision)
-{
-    struct watch_response r = {
-        .watch_id = w->id,
-        .canceled = true,
-        .compact_revision = compact_revision,
-    };
-    struct watch_stream *s = w->stream;
-    watch_drop(w);
-    s->emit(s->ctx, &r);
 }
 
 /* The lowest next revision among the first watchers of the queue; 0: none. */
@@ -218,7 +231,7 @@ static int64_t watch_choose_pass(struct watch_hub *h)
             break;
         }
         if (w->next_revision < compacted) {
-            cancel_compacted(w, compacted);
+            watch_end_compacted(w, compacted, NULL);
         } else if (w->stream->blocked) {
             move_to_end(queue, w);
         } else if (w->next_revision < from) {
@@ -276,9 +289,26 @@ static void watch_end_pass(struct watch_hub *h, int64_t next_revision, bool ok)
     }
 }
 
+/* Sends the first watcher of an abandoned pass its events before `revision`. If
+ * it has none, it waits for the memory of that revision. */
+static void watch_defer_first(struct watch_hub *h, int64_t revision)
+{
+    struct watch_batch *b = &h->batch;
+    struct watcher *w = h->pass[0];
+    struct watch_slot *slot = &b->slots[w->batch - 1];
+    watch_leave_pass(w);
+    watch_batch_truncate(b, slot, revision);
+    if (slot->first) {
+        watch_end_pass_for(h, 0, revision, mvcc_revision(*h->mvcc));
+    } else {
+        watch_advance(w, revision);
+        watch_await_memory(w, b->memory / 2); /* the least for its response */
+    }
+}
+
 bool watch_wants_catch_up(const struct watch_hub *h)
 {
-    return h->ready > 0;
+    return h->ready > h->starved_count;
 }
 
 bool watch_catch_up(struct watch_hub *h, int *ret_err)
@@ -300,8 +330,11 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     if (from <= mvcc_revision(*h->mvcc)) {
         err = mvcc_history(*h->mvcc, from, watch_read_event, &p);
     }
+    if (p.is_abandoned && !h->is_offload) {
+        watch_defer_first(h, p.revision);
+    }
     watch_end_pass(h, p.cut ? p.revision : mvcc_revision(*h->mvcc) + 1,
-                   err == 0);
+                   err == 0 && !p.is_abandoned);
     watch_batch_reset(&h->batch);
     h->batch.spent = NULL;
     *ret_err = err;

@@ -21,7 +21,9 @@
  * client reads too slowly: its watchers become unsynced and get the events from
  * the history later. Watchers are deferred in the same way when a pass of the
  * loop has used up its budget, or memory is short. All events of a revision for
- * one watcher are in one response, unless it is fragmented.
+ * one watcher are in one response, unless it is fragmented. If they can never
+ * fit into memory, the watcher is canceled as if that revision had been
+ * compacted.
  *
  * Loop thread only, except for watch_offload_step().
  */
@@ -88,10 +90,7 @@ struct watch_config {
      * of a catch-up pass: so much work for matching, and as much for encoding.
      * 0: no limit. */
     uint64_t work_max;
-    /* A watcher with prev_kv is canceled if its events of one revision are
-     * larger. 0: no limit. */
-    uint64_t revision_bytes_max;
-    const struct unread *unread;   /* NULL: memory is never short */
+    struct unread *unread;         /* NULL: memory is never short */
     uint64_t progress_interval_ms; /* 0: no progress notifications */
     uint64_t seed;                 /* for the jitter of the progress interval */
 };
@@ -108,6 +107,8 @@ void watch_stream_free(struct watch_stream *s);
 /* Marks the stream as full, as if its callback had returned false. */
 void watch_stream_block(struct watch_stream *s);
 void watch_stream_resume(struct watch_stream *s);
+/* The stream's responses will be converted to JSON, which takes more memory. */
+void watch_stream_expect_json(struct watch_stream *s);
 
 struct watch_create {
     struct slice key; /* empty: the lowest key, "\0" */
@@ -138,8 +139,8 @@ void watch_review(struct watch_stream *s,
 void watch_progress(struct watch_stream *s);
 
 /* ---- driving ---- */
-/* Sends mvcc_events() to the synced watchers. To be called after each
- * mvcc_end(). */
+/* Sends the last transaction's events to the synced watchers. To be called
+ * after each mvcc_end(). */
 void watch_notify(struct watch_hub *h);
 /* Renews the budget of watch_notify(), once in each pass of the loop. */
 void watch_renew(struct watch_hub *h);
@@ -149,7 +150,8 @@ void watch_renew(struct watch_hub *h);
 bool watch_catch_up(struct watch_hub *h, int *ret_err);
 /* True when a pass would find work. */
 bool watch_wants_catch_up(const struct watch_hub *h);
-/* Sends the periodic progress notifications that are due. */
+/* Sends the periodic progress notifications that are due, and checks the
+ * watchers that wait for memory. */
 void watch_tick(struct watch_hub *h, uint64_t now_ms);
 /* The store was replaced by a snapshot: every watcher continues from the
  * history of the new one. */
@@ -177,6 +179,13 @@ struct watch_stats {
     uint64_t key_bytes, long_key_bytes;
 };
 void watch_get_stats(const struct watch_hub *h, struct watch_stats *ret_stats);
+
+static inline uint64_t watch_memory_bytes(const struct watch_stats *s)
+{
+    /* This includes the watcher's group and its entries in the hub's tables. */
+    enum { WATCHER_BYTES = 300 };
+    return s->watcher_count * WATCHER_BYTES + s->key_bytes;
+}
 
 /* Asserts the invariants of the hub. Its cost grows with the number of
  * watchers, so only tests and the simulator call it. */

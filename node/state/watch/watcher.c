@@ -37,6 +37,7 @@ bool watch_is_early(const struct watcher *w, int64_t revision)
 
 void watch_advance(struct watcher *w, int64_t next_revision)
 {
+    w->wanted_mib = next_revision == w->next_revision ? w->wanted_mib : 0;
     if (w->next_revision < next_revision) {
         w->next_revision = next_revision;
         list_remove(&w->in_early);
@@ -128,6 +129,11 @@ void watch_stream_free(struct watch_stream *s)
     list_remove(&s->in_hub);
     s->hub->stats.stream_count--;
     free(s);
+}
+
+void watch_stream_expect_json(struct watch_stream *s)
+{
+    s->is_json = true;
 }
 
 void watch_stream_block(struct watch_stream *s)
@@ -231,6 +237,20 @@ void watch_create(struct watch_stream *s, const struct watch_create *create)
         .watch_id = w->id,
         .created = true,
     };
+    s->emit(s->ctx, &r);
+}
+
+void watch_end_compacted(struct watcher *w, int64_t compact_revision,
+                         const char *reason)
+{
+    struct watch_response r = {
+        .watch_id = w->id,
+        .canceled = true,
+        .compact_revision = compact_revision,
+        .cancel_reason = reason,
+    };
+    struct watch_stream *s = w->stream;
+    watch_drop(w);
     s->emit(s->ctx, &r);
 }
 
@@ -343,6 +363,7 @@ static void adapt_progress(struct watch_stream *s)
 
 void watch_tick(struct watch_hub *h, uint64_t now_ms)
 {
+    watch_check_starved(h);
     if (h->config.progress_interval_ms == 0) {
         return;
     }

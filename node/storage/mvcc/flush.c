@@ -215,6 +215,8 @@ uint64_t mvcc_durable_term(const struct mvcc *m)
 struct discard {
     struct kvdb_job job;
     struct mvcc_delta *delta;
+    struct mvcc *m;
+    uint64_t bytes;
 };
 
 static int discard_run(struct kvdb_job *job, MDB_txn *txn)
@@ -228,6 +230,7 @@ static int discard_run(struct kvdb_job *job, MDB_txn *txn)
 static void discard_done(struct kvdb_job *job, int err)
 {
     struct discard *d = container_of(job, struct discard, job);
+    d->m->discarded_bytes -= d->bytes;
     mvcc_delta_unref(d->delta);
     free(d);
 }
@@ -242,6 +245,9 @@ void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *delta)
     }
     struct discard *d = mem_zalloc(sizeof *d);
     d->delta = delta;
+    d->m = m;
+    d->bytes = delta ? delta->bytes : 0;
+    m->discarded_bytes += d->bytes;
     d->job = (struct kvdb_job){
         .run = discard_run, .done = discard_done, .is_read_only = true};
     kvdb_submit(m->db, &d->job);

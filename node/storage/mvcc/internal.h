@@ -92,12 +92,12 @@ struct mvcc {
     uint32_t txn_changes;
     size_t txn_first; /* its first record's position in `active` */
 
-    /* the records of the last closed transaction, for mvcc_events() */
+    /* the records of the last closed transaction, for mvcc_get_event() */
     struct mvcc_delta *last_delta;
     size_t last_first;
     uint32_t last_count;
-    struct mvcc_event *events;
-    uint32_t event_capacity;
+
+    uint64_t discarded_bytes; /* deltas that the store thread is freeing */
 
     struct buf expanded; /* the last value that a look-up has decompressed */
     /* a cursor for look-ups of single keys in LMDB */

@@ -6,7 +6,7 @@
  * thread, except where noted.
  *
  * On the path of a Put: apply -> mvcc_begin, mvcc_stat, mvcc_put, mvcc_end
- * (from here on the response may be sent) -> watch reads mvcc_events() -> later
+ * (from here on the response may be sent) -> watch reads the events -> later
  * mvcc_flush() commits the delta to LMDB together with the applied index.
  *
  * A revision is a pair (main, sub). Each transaction that changes something
@@ -247,9 +247,10 @@ struct mvcc_event {
      * event. */
     struct bytes *record;
 };
-/* The events of the last closed transaction in order of sub; borrowed until the
- * next mvcc_begin(). */
-const struct mvcc_event *mvcc_events(const struct mvcc *m, uint32_t *ret_count);
+/* An event of the last closed transaction, borrowed until the next
+ * mvcc_begin(). False: the transaction has no more than `sub` events. */
+bool mvcc_get_event(const struct mvcc *m, uint32_t sub,
+                    struct mvcc_event *ret_event);
 /* Calls `visit` for every event from revision `from` on, in order of (main,
  * sub), until it returns false. The record is borrowed for the call; take a
  * reference to keep it. ERR_COMPACTED: `from` is below the compact revision. */
@@ -267,6 +268,10 @@ uint64_t mvcc_applied_index(const struct mvcc *m);
 uint64_t mvcc_applied_term(const struct mvcc *m);
 /* Unflushed changes: the memory that they use, and their size for the quota. */
 uint64_t mvcc_delta_bytes(const struct mvcc *m);
+/* The memory that flushes will free soon, even if no further write comes. */
+uint64_t mvcc_flushing_bytes(const struct mvcc *m);
+/* A deleted key takes at most this much in the delta, plus its length. */
+enum { MVCC_TOMBSTONE_BYTES = 136 };
 uint64_t mvcc_delta_plain_bytes(const struct mvcc *m);
 /* True when the delta is large enough for a flush and no flush runs.
  * `old_bytes`, the size that it had some seconds ago, raises the limit up to

@@ -58,7 +58,6 @@ static void mvcc_open_release(struct mvcc *m)
     mvcc_delta_unref(m->active);
     mvcc_delta_unref(m->frozen);
     mvcc_pending_unref(m->pending);
-    free(m->events);
     free(m);
 }
 

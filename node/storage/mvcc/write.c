@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/array.h"
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -232,7 +231,6 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
     m->last_delta = m->active;
     m->last_first = m->txn_first;
     m->last_count = m->txn_changes;
-    ARRAY_RESERVE(m->events, m->event_capacity, m->last_count, 8);
     m->applied_index = raft_index;
     m->applied_term = raft_term;
     m->active->index = raft_index;
@@ -240,22 +238,21 @@ void mvcc_end(struct mvcc *m, uint64_t raft_index, uint64_t raft_term)
     mvcc_flush_if_due(m);
 }
 
-const struct mvcc_event *mvcc_events(const struct mvcc *m, uint32_t *ret_count)
+bool mvcc_get_event(const struct mvcc *m, uint32_t sub,
+                    struct mvcc_event *ret_event)
 {
-    assert(m->last_count <= m->event_capacity);
-    struct mvcc_event *events = m->events;
-    for (uint32_t i = 0; i < m->last_count; i++) {
-        struct mvcc_rec *rec = mvcc_delta_rec(m->last_delta, m->last_first + i);
-        events[i] = (struct mvcc_event){
-            .tombstone = rec->tombstone,
-            .key = mvcc_rec_key(rec),
-            .mod_revision = rec->main,
-            .create_revision = rec->create_revision,
-            .record = rec->record,
-        };
+    if (sub >= m->last_count) {
+        return false;
     }
-    *ret_count = m->last_count;
-    return events;
+    struct mvcc_rec *rec = mvcc_delta_rec(m->last_delta, m->last_first + sub);
+    *ret_event = (struct mvcc_event){
+        .tombstone = rec->tombstone,
+        .key = mvcc_rec_key(rec),
+        .mod_revision = rec->main,
+        .create_revision = rec->create_revision,
+        .record = rec->record,
+    };
+    return true;
 }
 
 uint64_t mvcc_applied_index(const struct mvcc *m)
@@ -276,4 +273,10 @@ uint64_t mvcc_delta_plain_bytes(const struct mvcc *m)
 uint64_t mvcc_delta_bytes(const struct mvcc *m)
 {
     return m->active->bytes + (m->frozen ? m->frozen->bytes : 0);
+}
+
+uint64_t mvcc_flushing_bytes(const struct mvcc *m)
+{
+    uint64_t bytes = mvcc_delta_bytes(m);
+    return m->discarded_bytes + (bytes > 2 * m->flush_bytes ? bytes : 0);
 }

@@ -25,9 +25,13 @@ static bool grpc_buffered_fits(const struct grpc_server *s,
                                uint64_t client_bytes)
 {
     size_t limit = s->partial_bytes_max / LIMIT_DIVISOR;
-    return client_bytes <= ALLOWANCE_BYTES
-               ? s->buffered.sum <= 2 * limit
-               : s->buffered.sum <= limit && !unread_is_full(s->config.unread);
+    bool is_small = client_bytes <= ALLOWANCE_BYTES;
+    bool is_in_budget = is_small ? s->buffered.sum <= 2 * limit
+                                 : s->buffered.sum <= limit &&
+                                       !unread_is_full(s->config.unread);
+    return unread_allows(s->config.unread,
+                         is_small ? UNREAD_SMALL_REQUEST : UNREAD_LARGE_REQUEST,
+                         s->buffered.sum, is_in_budget);
 }
 
 bool grpc_buffered_count(struct grpc_call *c, size_t bytes)

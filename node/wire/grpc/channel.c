@@ -290,3 +290,8 @@ void grpc_channel_free(struct grpc_channel *ch)
     tls_unref(ch->tls);
     free(ch);
 }
+
+void grpc_channel_limit_memory(struct grpc_channel *ch, struct unread *u)
+{
+    ch->unread = u;
+}

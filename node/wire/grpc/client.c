@@ -98,21 +98,31 @@ void grpc_client_head(struct h2_stream *st, bool is_trailers)
 {
 }
 
+/* Whether `size` more bytes of the message fit, and then a copy of it. */
+static bool grpc_client_has_memory(const struct grpc_client_call *c,
+                                   size_t size)
+{
+    return c->channel->unread == NULL || !c->reader.is_in_body ||
+           unread_fits(c->channel->unread, c->reader.body.size + 2 * size);
+}
+
 void grpc_client_data(struct h2_stream *st, struct slice data)
 {
     struct grpc_client_call *c = grpc_client_call_of(st);
     while (c->channel) {
         uint8_t flag = 0;
         struct slice message;
-        uint32_t most =
-            c->local ? grpc_local_bytes_max(c->channel->local) : INT32_MAX;
-        int rc = grpc_reader_next(&c->reader, &data, most, &flag, &message);
-        if (rc == 0) {
+        if (!grpc_client_has_memory(c, data.size)) {
+            unread_refuse(c->channel->unread, REFUSAL_MEMORY, slice_str(""),
+                          GRPC_NO_MEMORY_TEXT);
+            buf_release(&c->reader.body);
+            grpc_client_report(c, GRPC_ANSWERED, GRPC_RESOURCE_EXHAUSTED,
+                               GRPC_NO_MEMORY_TEXT);
             return;
         }
-        if (rc < 0 && c->local) {
-            grpc_client_report(c, GRPC_ANSWERED, GRPC_RESOURCE_EXHAUSTED,
-                               GRPC_LOCAL_TOO_LARGE_TEXT);
+        int rc =
+            grpc_reader_next(&c->reader, &data, INT32_MAX, &flag, &message);
+        if (rc == 0) {
             return;
         }
         if (rc < 0 || flag != 0) {

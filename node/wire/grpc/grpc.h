@@ -73,6 +73,7 @@ struct grpc_header {
     struct slice value;
 };
 struct grpc_page_request {
+    struct unread *unread; /* the server's; may be NULL */
     struct slice method;
     struct slice path;
     struct slice authority;            /* empty: the host header has it */
@@ -292,8 +293,8 @@ void grpc_send_parts(struct grpc_call *c, struct slice head,
 void grpc_finish(struct grpc_call *c, enum grpc_code code, const char *text);
 /* grpc_send + grpc_finish(OK). */
 void grpc_reply(struct grpc_call *c, const ProtobufCMessage *message);
-/* The largest message that the call's client can receive. */
-uint32_t grpc_call_response_bytes_max(const struct grpc_call *c);
+/* Whether the call comes from grpc_channel_new_local(). */
+bool grpc_call_is_local(const struct grpc_call *c);
 /* Number of bytes in all messages that were sent. */
 uint64_t grpc_call_sent(const struct grpc_call *c);
 /* A pointer for the module that measures load; NULL until it is set. */
@@ -385,13 +386,12 @@ struct grpc_channel *grpc_channel_new(struct loop *l,
  * server must outlive it. */
 struct grpc_channel *grpc_channel_new_local(struct loop *l,
                                             struct grpc_server *server);
-/* The largest response on such a channel. It is less than on others, because
- * the response is copied and converted in this process. */
-uint32_t grpc_local_bytes_max(const struct grpc_server *server);
-#define GRPC_LOCAL_TOO_LARGE_TEXT                                              \
-    "cofre: an HTTP response is limited to 1/16 of the node's memory, or 1/8 " \
-    "as JSON; paginate, or use gRPC. If the request was a write, it has "      \
-    "been applied"
+/* For a server's own channel, whose responses it copies for its clients: a call
+ * fails if there is no memory for that. */
+void grpc_channel_limit_memory(struct grpc_channel *ch, struct unread *u);
+#define GRPC_NO_MEMORY_TEXT                                               \
+    "cofre: not enough memory to pass on the response; paginate, or add " \
+    "memory. If the request was a write, it has been applied"
 /* Uses TLS for future connections. */
 void grpc_channel_use_tls(struct grpc_channel *ch, struct tls *t);
 /* Stops or resumes reading. While it is stopped, the server's output fills the

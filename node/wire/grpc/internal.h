@@ -194,6 +194,7 @@ struct grpc_server {
     const void *last_copier; /* the tenant that copied a message last */
     struct timer *local_timer;
     size_t head_bytes;   /* This is the sum over all calls. */
+    size_t local_queued; /* the responses that local clients have not got */
     int64_t local_bytes; /* the part of unread.used that local calls hold */
     struct grpc_call *free_calls;
     uint32_t free_call_count;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/endian.h"
 #include "grpc/client.h"
 
 struct grpc_local {
@@ -53,13 +54,6 @@ void grpc_local_wake(struct grpc_local *l)
 
 /* ---- the client's side ---- */
 
-uint32_t grpc_local_bytes_max(const struct grpc_server *server)
-{
-    const struct unread *u = server->config.unread;
-    int64_t most = u && u->max ? u->max / 2 : INT32_MAX;
-    return most < INT32_MAX ? (uint32_t)most : INT32_MAX;
-}
-
 void grpc_local_open(struct grpc_client_call *client, const char *path,
                      const char *const *metadata, uint64_t deadline_ms)
 {
@@ -96,10 +90,9 @@ struct grpc_conn_state **grpc_local_conn_state(const struct grpc_local *l)
     return l->client->channel ? &l->client->channel->state : NULL;
 }
 
-uint32_t grpc_call_response_bytes_max(const struct grpc_call *c)
+bool grpc_call_is_local(const struct grpc_call *c)
 {
-    bool is_local = c->front == NULL && c->local;
-    return is_local ? grpc_local_bytes_max(c->server) : INT32_MAX;
+    return c->front == NULL && c->local;
 }
 
 void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
@@ -108,6 +101,7 @@ void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
     *l->last = chunk;
     l->last = &chunk->next;
     l->queued += h2_chunk_bytes(chunk);
+    l->server->local_queued += h2_chunk_bytes(chunk);
     l->call->charge.local_bytes += h2_chunk_bytes(chunk);
     h2_chunk_count(chunk, &l->unread);
     grpc_local_report(l);
@@ -143,6 +137,7 @@ static void grpc_local_close(struct grpc_local *l)
     grpc_call_settle(c, is_late ? GRPC_DEADLINE_EXCEEDED : GRPC_CANCELED);
     grpc_call_end(c);
     h2_chunks_free(l->first, NULL);
+    l->server->local_queued -= l->queued;
     l->unread.bytes = l->unread.shared = 0;
     grpc_local_report(l);
     list_remove(&l->link);
@@ -203,12 +198,43 @@ static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
     const struct grpc_server *s = c->server;
     struct unread *u = s->config.unread;
     if (u == NULL || unread_left(u) > u->max ||
-        atomic_load(&u->used) - s->local_bytes <= u->max ||
+        atomic_load(&u->used) - s->local_bytes <=
+            (unread_is_strict(u) ? u->max : u->max / UNREAD_GRANTED_DIVISOR) ||
+        unread_has_room(u) ||
         (s->config.may_copy && c->charge.account &&
          s->config.may_copy(c, bytes))) {
         return true;
     }
     unread_note_wait(u);
+    return false;
+}
+
+/* A large message waits for the memory of its conversion, if connections hold
+ * that memory. The messages of other local calls may be waiting too, so they
+ * are no reason to wait. */
+static bool grpc_local_awaits_memory(const struct grpc_local *l,
+                                     const struct h2_chunk *chunk)
+{
+    /* A unary response is freed while it is copied. */
+    enum { UNARY_COPIES = 2, STREAM_COPIES = 4 };
+    const struct grpc_server *s = l->server;
+    struct unread *u = s->config.unread;
+    if (u == NULL || chunk->size < GRPC_PREFIX_BYTES) {
+        return false; /* not the first chunk of a message */
+    }
+    uint64_t bytes =
+        (uint64_t)get_be32(chunk->data + 1) *
+        (grpc_call_is_unary(l->call) ? UNARY_COPIES : STREAM_COPIES);
+    int64_t stuck = (int64_t)s->local_queued, shared = u->shared;
+    return unread_request(u, bytes,
+                          -u->begun - (stuck < shared ? stuck : shared)) ==
+           UNREAD_WAIT;
+}
+
+static bool grpc_local_wait(struct grpc_local *l)
+{
+    list_remove(&l->ready_link);
+    list_append(&l->server->waiting_locals, &l->ready_link);
     return false;
 }
 
@@ -230,6 +256,9 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
     bool is_small = bytes <= SMALL_BYTES;
+    if (grpc_local_awaits_memory(l, chunk)) {
+        return grpc_local_wait(l);
+    }
     if ((is_small && is_first) || grpc_call_is_unary(l->call)) {
         return true;
     }
@@ -244,9 +273,7 @@ static bool grpc_local_may_copy(struct grpc_local *l,
         s->last_copier = l->call->charge.account;
         return true;
     }
-    list_remove(&l->ready_link);
-    list_append(&s->waiting_locals, &l->ready_link);
-    return false;
+    return grpc_local_wait(l);
 }
 
 static void grpc_local_pass_responses(struct grpc_local *l)
@@ -261,6 +288,7 @@ static void grpc_local_pass_responses(struct grpc_local *l)
         l->first = chunk->next;
         l->last = l->first ? l->last : &l->first;
         l->queued -= h2_chunk_bytes(chunk);
+        l->server->local_queued -= h2_chunk_bytes(chunk);
         l->delivered += h2_chunk_bytes(chunk);
         h2_chunk_uncount(chunk, &l->unread);
         if (chunk->size) {

@@ -28,10 +28,18 @@ static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
 {
     size_t limit = grpc_partial_limit(s, sixteenths);
     size_t reserve = limit - s->partial_bytes_max;
-    return s->partial_bytes > limit ||
-           (s->partial_bytes > limit / 2 &&
-            s->partial_bytes > s->pinned_bytes + reserve / 2 &&
-            unread_is_full(s->config.unread));
+    bool is_over_budget = s->partial_bytes > limit ||
+                          (s->partial_bytes > limit / 2 &&
+                           s->partial_bytes > s->pinned_bytes + reserve / 2 &&
+                           unread_is_full(s->config.unread));
+    /* Rejecting small requests cannot make up for pinned ones. The division
+     * makes evictions begin before new requests are rejected. */
+    return sixteenths ? !unread_allows(s->config.unread, UNREAD_SMALL_REQUEST,
+                                       (s->partial_bytes - s->pinned_bytes) /
+                                           sixteenths,
+                                       !is_over_budget)
+                      : !unread_allows(s->config.unread, UNREAD_LARGE_REQUEST,
+                                       s->partial_bytes, !is_over_budget);
 }
 
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
@@ -75,7 +83,8 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         return false;
     }
     if (bytes <= TINY_BYTES || more <= 0) {
-        return s->partial_bytes <= grpc_partial_limit(s, 4);
+        return s->partial_bytes <= grpc_partial_limit(s, 4) ||
+               !grpc_partial_exceeds(s, 4);
     }
     return !grpc_partial_exceeds(s, bytes <= GRPC_PARTIAL_SMALL_BYTES ? 3 : 0);
 }
@@ -89,7 +98,9 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
     bool is_crowded = grpc_partial_is_crowded(s);
     bool is_short =
         u && grpc_partial_exceeds_grant(s) &&
-        (unread_is_full(u) || (has_waited && unread_spare(u) < 3 * u->max));
+        (unread_is_full(u) ||
+         (has_waited &&
+          unread_spare(u) < (unread_is_strict(u) ? 3 : 1) * u->max));
     list_each(it, next, &s->partials)
     {
         struct grpc_partial *p = container_of(it, struct grpc_partial, link);

@@ -40,9 +40,19 @@ void grpc_receive_message(struct grpc_call *c, struct slice message,
     }
 }
 
+static void grpc_call_refuse(struct grpc_call *c, enum refusal_reason reason,
+                             const char *text)
+{
+    if (grpc_call_alive(c)) {
+        unread_refuse(c->server->config.unread, reason, grpc_call_address(c),
+                      text);
+    }
+    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, text);
+}
+
 void grpc_receive_refuse(struct grpc_call *c)
 {
-    grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, GRPC_PARTIAL_TEXT);
+    grpc_call_refuse(c, REFUSAL_MEMORY, GRPC_PARTIAL_TEXT);
     buf_release(&c->copy);
     buf_release(&c->reader.body);
     buf_release(&c->held);
@@ -59,7 +69,8 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     uint32_t max = s->config.message_bytes_max;
     size_t ordinary = RATIO * message.size + SMALL_BYTES;
     grpc_gzip_renew(s);
-    bool is_rationed = s->swollen_bytes > SWOLLEN_BYTES_MAX && ordinary < max;
+    bool is_rationed = s->swollen_bytes > SWOLLEN_BYTES_MAX && ordinary < max &&
+                       unread_is_strict(s->config.unread);
     buf_release(&c->copy);
     c->copy.max = is_rationed ? ordinary : max;
     int err = grpc_gzip_unpack(message, &c->copy, &why);
@@ -72,8 +83,8 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     }
     s->swollen_bytes += c->copy.size > ordinary ? c->copy.size - ordinary : 0;
     if (err == ERR_TOO_LARGE && is_rationed) {
-        grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
-                    "grpc: too many highly compressed messages at once");
+        grpc_call_refuse(c, REFUSAL_LIMIT,
+                         "grpc: too many highly compressed messages at once");
     } else if (err == ERR_TOO_LARGE) {
         grpc_finish(c, GRPC_RESOURCE_EXHAUSTED,
                     arena_printf(&c->arena,

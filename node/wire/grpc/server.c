@@ -14,8 +14,13 @@ static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
 {
     struct grpc_conn *gc = ctx;
     const struct grpc_server *s = gc->server;
-    if (s->call_count > s->partial_bytes_max / GRPC_IDLE_CALL_BYTES &&
-        h2_conn_stream_count(gc->h2) >= GRPC_FEW_STREAMS) {
+    uint64_t bytes = (uint64_t)s->call_count * GRPC_IDLE_CALL_BYTES;
+    if (h2_conn_stream_count(gc->h2) >= GRPC_FEW_STREAMS &&
+        !unread_allows(s->config.unread, UNREAD_SMALL_REQUEST, bytes,
+                       bytes <= s->partial_bytes_max)) {
+        unread_refuse(s->config.unread, REFUSAL_MEMORY,
+                      slice_str(conn_remote(gc->conn)),
+                      "too many calls are open");
         return NULL;
     }
     loop_count_request(s->loop, GRPC_NEW_CALL_BYTES);
@@ -278,9 +283,25 @@ void grpc_server_accept(struct grpc_server *s, struct conn *c)
     }
 }
 
+static bool grpc_server_admit_conn(struct grpc_server *s, const struct conn *c)
+{
+    uint64_t bytes =
+        (uint64_t)s->stats.connection_count * GRPC_CONNECTION_BYTES;
+    /* The margin is lower than that of watches, so that an operator can still
+     * connect when those have filled the memory. */
+    bool fits =
+        unread_allows(s->config.unread, UNREAD_LARGE_REQUEST, bytes, true);
+    if (!fits) {
+        unread_refuse(s->config.unread, REFUSAL_CONNECTIONS,
+                      slice_str(conn_remote(c)),
+                      "there is no memory for another connection");
+    }
+    return fits;
+}
+
 void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
 {
-    if (s->is_stopping) {
+    if (s->is_stopping || !grpc_server_admit_conn(s, c)) {
         /* The caller has given up the connection, so its handler must not be
          * called. */
         conn_set_handler(c, NULL, NULL);

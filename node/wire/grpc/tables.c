@@ -4,7 +4,6 @@
  * And a client can choose stream IDs that collide, which makes each of its
  * frames walk the whole table.
  */
-#include "base/log.h"
 #include "grpc/relay.h"
 
 enum {
@@ -36,7 +35,8 @@ void grpc_tables_enforce(struct grpc_conn *gc)
 {
     const struct grpc_server *s = gc->server;
     const struct unread *u = s->config.unread;
-    if (gc->table_bytes == 0 || u == NULL || u->max == 0) {
+    if (gc->table_bytes == 0 || u == NULL || u->max == 0 ||
+        !(unread_is_strict(u) || unread_is_full(u))) {
         return;
     }
     /* Each thread sees only its own connections. */
@@ -47,9 +47,10 @@ void grpc_tables_enforce(struct grpc_conn *gc)
         struct grpc_conn *other = container_of(it, struct grpc_conn, link);
         if (other != gc && other->table_bytes && other->client == gc->client &&
             (total += other->table_bytes) > most) {
-            log_warn("closing a connection because its client has made bursts "
-                     "of thousands of concurrent calls on too many connections",
-                     LOG_STR("client", conn_remote(other->conn)));
+            unread_refuse(s->config.unread, REFUSAL_CONNECTIONS,
+                          slice_str(conn_remote(other->conn)),
+                          "its client has made bursts of thousands of "
+                          "concurrent calls on too many connections");
             grpc_tables_forget(other);
             conn_close(other->conn, false);
         }

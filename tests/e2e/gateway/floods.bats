@@ -29,6 +29,11 @@ peak_is_below() { # MIB
     ((peak < $1)) && ctl put still works
 }
 
+# Any limit gives each use of memory a fixed budget.
+use_budgets() {
+    ctl quota set /unused/ --keys 1
+}
+
 # JSON needs six bytes for each of these.
 put_escapes() { # KEY BYTES
     head -c "$2" /dev/zero | tr '\0' '\1' | ctl put "$1"
@@ -49,8 +54,15 @@ put_escapes() { # KEY BYTES
 }
 
 @test "HTTP/2 requests with long URLs whose bodies never arrive" {
+    use_budgets
     flood heads "$TLS_PORT" 4200
     peak_is_below 300
+}
+
+@test "without limits, floods may use the free memory but no more" {
+    flood heads "$TLS_PORT" 4200
+    flood pages "$TLS_PORT" 60000 /version
+    peak_is_below 512
 }
 
 @test "a client may queue 512 increments once a limit is set" {
@@ -111,6 +123,7 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
 }
 
 @test "requests with long URLs have a common limit, which short ones pass" {
+    use_budgets
     local target
     target=/kv/$(head -c 30000 /dev/zero | tr '\0' x)
     background waiters python3 "$ROOT/tests/e2e/flood_clients.py" repeats "$(<"$DIR/1.client")" 1200 GET "$target?wait"
@@ -122,6 +135,7 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
 }
 
 @test "websockets with long URLs count toward that limit while they are open" {
+    use_budgets
     local accepted
     accepted=$(flood upgrades "$(<"$DIR/1.client")" 1300)
     ((accepted > 1000 && accepted < 1200))
@@ -129,6 +143,7 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
 }
 
 @test "HTTP/2 requests whose responses are not read" {
+    use_budgets
     flood pages "$TLS_PORT" 60000 /version
     peak_is_below 200
     flood pages "$TLS_PORT" 10000 /metrics

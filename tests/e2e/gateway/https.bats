@@ -29,10 +29,18 @@ https_client() { # COMMAND ARGUMENT...
 
 @test "connections have a lower limit, at which idle watches leave room for requests" {
     ulimit -S -d 262144 # 128 MiB of memory, or 1,024 connections without TLS
-    start_https
+    start_https --max-write-work-bytes 33554432
     ulimit -S -d "$(ulimit -H -d)"
     is $'683\nOK' "$(https_client fill "$COFRECTL" --endpoints "$(node_url 1)" \
         --command-timeout 120s put large "$(printf %020000d 0)")"
+}
+
+@test "without limits, connections are accepted until the memory is used" {
+    ulimit -S -d 262144
+    start_https
+    ulimit -S -d "$(ulimit -H -d)"
+    (($(https_client count) > 683))
+    wait_for 30 ctl put still works
 }
 
 @test "a stream that is much longer than its buffer loses no message" {

@@ -247,7 +247,7 @@ quota_is_refused() { # TEXT
     wait_for 30 has_key /a/later
 }
 
-@test "over HTTP a response that would exhaust the memory is rejected" {
+@test "a range over HTTP has a budget only with limits, and rejections are reported" {
     local i
     cluster_init 1
     (ulimit -S -d 1048576 && node_start 1)
@@ -255,7 +255,12 @@ quota_is_refused() { # TEXT
     text 1000000 >value
     for i in $(seq 40); do ctl put "/a/$i" <value; done >/dev/null
     list() { curl -s -d "{\"key\":\"L2Ev\",\"range_end\":\"L2Ew\",\"limit\":$1}" "$(node_url 1)/v3/kv/range"; }
-    has "$(list 0)" "paginate, or use gRPC"
+    is 40 "$(list 0 | jq '.kvs | length')"
+    ctl quota set /unused/ --keys 1
+    for i in 1 2 3; do has "$(list 0)" "paginate, or use gRPC"; done
+    has "$(curl -s "$(node_url 1)/metrics")" 'cofre_refusals_total{reason="limit"} 3'
+    wait_for 30 grep -q 'rejected a request that exceeds a limit' "$DIR/1.log"
+    wait_for 30 finds "has recently rejected 3 requests"
     is 20 "$(list 20 | jq '.kvs | length')"
 }
 
@@ -429,7 +434,7 @@ put ${1}1 $(text 500)
 @test "an event stream says that a revision is too large" {
     local i puts=()
     cluster_init 1
-    ulimit -S -d 1048576
+    ulimit -S -d 327680
     cluster_start
     # Each byte takes six in JSON.
     for i in $(seq 12); do

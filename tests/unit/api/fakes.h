@@ -19,7 +19,7 @@ struct grpc_call {
     struct buf sent;         /* messages without a separator */
     uint32_t sizes[256];
     uint32_t count;
-    uint32_t response_bytes_max; /* 0: that of gRPC */
+    bool is_local;
     bool finished;
     enum grpc_code code;
     char text[256];
@@ -218,9 +218,9 @@ void grpc_reply(struct grpc_call *c, const ProtobufCMessage *m)
     grpc_send(c, m);
     grpc_finish(c, GRPC_OK, NULL);
 }
-uint32_t grpc_call_response_bytes_max(const struct grpc_call *c)
+bool grpc_call_is_local(const struct grpc_call *c)
 {
-    return c->response_bytes_max ? c->response_bytes_max : INT32_MAX;
+    return c->is_local;
 }
 uint64_t grpc_call_sent(const struct grpc_call *c)
 {

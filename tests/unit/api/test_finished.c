@@ -69,7 +69,8 @@ static void a_failed_range(void **state)
     struct grpc_call c;
     Pb__RangeRequest q = all_keys();
     call_init(&c, "/etcdserverpb.KV/Range");
-    c.response_bytes_max = 1000;
+    c.is_local = true;
+    unread.max = 256 << 10;
     expect_little_kept(&c, &q, GRPC_RESOURCE_EXHAUSTED);
 }
 

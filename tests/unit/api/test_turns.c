@@ -183,8 +183,8 @@ static void open_calls_are_limited_for_each_tenant(void **state)
     assert_in_range(count_finished(GRPC_RESOURCE_EXHAUSTED), 90, 95);
     assert_string_equal(
         calls[CALLS - 1].text,
-        "cofre: the in-flight requests of \"a\" use more than 8388608 bytes of "
-        "memory; send fewer or smaller concurrent requests");
+        "cofre: the in-flight requests of \"a\" use all the memory that is "
+        "available to them; send fewer or smaller concurrent requests");
     for (int i = 0; i < CALLS; i++) {
         if (calls[i].finished) {
             call_end(&calls[i]);

@@ -211,7 +211,8 @@ static void responses_have_a_ceiling(void **state)
             read_txn(&c, &txn, i % 3);
         }
         assert_int_equal(c.code, fits ? GRPC_OK : GRPC_RESOURCE_EXHAUSTED);
-        assert_int_equal(mvcc_revision(fake.store.mvcc), revision + writes);
+        assert_int_equal(mvcc_revision(fake.store.mvcc),
+                         revision + (writes && fits));
         call_end(&c);
         assert_int_equal(unread.begun, 0);
     }

@@ -322,6 +322,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
 
     unread.used = 0;
     api_room_end_pass(&fake.api->passes.hook);
+    tick(100);
     apply_all_writes();
     for (int i = 0; !list.finished && i < 1000; i++) {
         api_later_fire(fake.api);
@@ -391,7 +392,8 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
     q.serializable = true;
     uint64_t before = mvcc_work(fake.store.mvcc);
     call_init(&c, "/etcdserverpb.KV/Range");
-    c.response_bytes_max = 1000;
+    c.is_local = true;
+    unread.max = 256 << 10;
     call_pb(&c, &q);
     for (int i = 0; !c.finished && i < 1000; i++) {
         api_later_fire(fake.api);
@@ -771,6 +773,121 @@ static void nesting_a_response_counts_as_work(void **state)
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
 }
 
+/* ---- without limits ---- */
+
+enum { MIB = 1 << 20, MANY_KEYS = 40000 }; /* deleting them takes 5.4 MiB */
+
+static int64_t free_bytes;
+
+static int64_t measure(int64_t wanted)
+{
+    return free_bytes - unread_total(&unread);
+}
+
+static void fill_without_limits(int64_t free_mib)
+{
+    unread.measure = measure;
+    free_bytes = free_mib * MIB;
+    fake.api->config.write_work_max = MIB;
+    mvcc_begin(fake.store.mvcc);
+    for (int i = 0; i < MANY_KEYS; i++) {
+        mvcc_put(fake.store.mvcc,
+                 slice_str(arena_printf(&tx_arena, "k%05d", i)), slice_str(""),
+                 0, NULL);
+    }
+    mvcc_end(fake.store.mvcc, ++fake.index, 1);
+}
+
+static void send_and_expect(Pb__RequestOp *op, enum grpc_code code)
+{
+    struct grpc_call c;
+    SEND(&c, "a", put("x", "1"), op);
+    apply_all_writes();
+    expect_and_end(&c, code);
+}
+
+static void a_deletion_is_limited_only_by_free_memory(void **state)
+{
+    fill_without_limits(5);
+    send_and_expect(del("k", "l"), GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(unread.refusals.counts[REFUSAL_MEMORY], 1);
+    free_bytes = 6 * MIB;
+    send_and_expect(del("k", "l"), GRPC_OK);
+    assert_int_equal(unread.promised, 0);
+}
+
+static void light_writes_pass_a_deletion_that_waits_for_memory(void **state)
+{
+    struct grpc_call c;
+    fill_without_limits(8);
+    unread_count_used(&unread, 4 * MIB);
+    SEND(&c, "a", del("k", "l"));
+    send_and_expect(put("y", "1"), GRPC_OK);
+    assert_false(c.finished);
+    unread_count_used(&unread, -4 * MIB);
+    tick(100);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+}
+
+static void a_slow_flush_only_delays_a_write_that_fits(void **state)
+{
+    struct grpc_call c;
+    fill_without_limits(40);
+    api_lag_set_own(fake.api, true);
+    SEND(&c, "a", del("k", "l"));
+    apply_all_writes();
+    assert_false(c.finished);
+    tick(fake.api->config.request_timeout_ms / 2);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+}
+
+static void history_stops_no_lock_even_with_a_limit(void **state)
+{
+    struct grpc_call c;
+    fill_without_limits(40);
+    send_and_expect(del("k", "l"), GRPC_OK);
+    fake.api->config.has_write_limit = true;
+    api_tenants_follow_limits(fake.api);
+    Pb__RequestOp *first = get("k", "l", 0);
+    first->request_range->limit = 1;
+    SEND(&c, "a", put("x", "1"), first, first);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+    SEND(&c, "a", put("x", "1"), first, first, first);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+}
+
+static void leased_keys_that_fill_the_memory_can_still_be_updated(void **state)
+{
+    int64_t ttl_s;
+    assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
+    Pb__RequestOp *old = put("old", ""), *new = put("new", "");
+    old->request_put->lease = new->request_put->lease = 1;
+    fake.api->config.memory_bytes = 600;
+    send_and_expect(old, GRPC_OK);
+    send_and_expect(new, GRPC_RESOURCE_EXHAUSTED);
+    send_and_expect(old, GRPC_OK);
+    send_and_expect(del("o", "p"), GRPC_OK);
+    send_and_expect(new, GRPC_OK);
+}
+
+static void the_time_of_a_long_step_does_not_expire_leases(void **state)
+{
+    int64_t ttl_s;
+    lease_promote(fake.lessor, fake.now_ms, 0);
+    assert_int_equal(lease_grant(fake.lessor, 1, 5, fake.now_ms, &ttl_s), 0);
+    tick(1000);
+    fake.api->tick_ms = fake.now_ms += 6000;
+    api_room_spend(fake.api, 1 << 30);
+    api_applied(fake.api);
+    tick(100);
+    assert_false(lease_has_expired(fake.lessor, 1, fake.now_ms));
+    assert_true(lease_has_expired(fake.lessor, 1, fake.now_ms + 4000));
+}
+
 int main(void)
 {
 #define TEST(name) \
@@ -802,6 +919,13 @@ int main(void)
         TEST(nesting_a_response_counts_as_work),
         TEST(a_read_ends_when_its_client_cannot_receive_it),
         TEST(short_of_memory_only_large_responses_wait),
+        TEST(a_deletion_is_limited_only_by_free_memory),
+        TEST(light_writes_pass_a_deletion_that_waits_for_memory),
+        TEST(a_slow_flush_only_delays_a_write_that_fits),
+        TEST(history_stops_no_lock_even_with_a_limit),
+        TEST(leased_keys_that_fill_the_memory_can_still_be_updated),
+        TEST(the_time_of_a_long_step_does_not_expire_leases),
+
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

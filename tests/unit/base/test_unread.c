@@ -53,6 +53,7 @@ static void stalled(void **state)
     unread_report(&u, &reading);
     for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
         bool is_last = i == UNREAD_CHECKS_MAX + 1;
+        unread_note_wait(&u);
         assert_int_equal(unread_is_stalled(&u, &large, 7), is_last);
         assert_false(unread_is_stalled(&u, &small, 7));
         assert_false(unread_is_stalled(&u, &reading, i));
@@ -68,6 +69,7 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
     unread_report(&u, &own[1]);
     unread_report(&u, &waiting);
     for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        unread_note_wait(&u);
         assert_int_equal(unread_is_stalled(&u, &own[0], 0),
                          i == UNREAD_CHECKS_MAX);
     }
@@ -93,6 +95,7 @@ static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 static void a_slow_reader_is_closed_only_while_others_wait(void **state)
 {
     enum { IN_A_MINUTE = 2 * MAX / (60000 / UNREAD_CHECK_MS) };
+    assert_int_equal(checks_until_closed(0, false), 0);
     assert_int_equal(checks_until_closed(1, false), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE + 1, true), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE - 1, true),
@@ -125,6 +128,56 @@ static void other_memory_counts_for_the_total(void **state)
     assert_false(unread_is_full(&u) || unread_is_stalled(&u, &c, 9));
 }
 
+static int64_t free_bytes;
+
+static int64_t measure(int64_t wanted)
+{
+    return free_bytes;
+}
+
+static void budgets_apply_only_with_limits(void **state)
+{
+    struct unread u = {.max = MAX, .measure = measure, .used = 5 * MAX};
+    free_bytes = 2 * MAX;
+    assert_true(unread_may_begin(&u) && unread_has_room(&u));
+    assert_int_equal(unread_left(&u), 2 * MAX);
+    assert_true(unread_allows(&u, UNREAD_LASTING, MAX, false));
+    u.has_limits = true;
+    assert_false(unread_may_begin(&u) || unread_has_room(&u));
+    assert_int_equal(unread_left(&u), -MAX);
+    assert_false(unread_allows(&u, UNREAD_LASTING, MAX, false));
+}
+
+static void reads_wait_before_anything_is_rejected(void **state)
+{
+    struct unread u = {.max = MAX, .measure = measure, .used = 5 * MAX};
+    free_bytes = MAX - 1;
+    assert_false(unread_has_room(&u));
+    for (int use = UNREAD_LASTING; use >= UNREAD_SMALL_REQUEST; use--) {
+        assert_true(unread_allows(&u, use, MAX, true));
+        assert_false(unread_is_critical(&u));
+        free_bytes = MAX / 4 * use - 1;
+        assert_false(unread_allows(&u, use, MAX, true));
+        assert_true(unread_allows(&u, use, 1000, true));
+    }
+    assert_true(unread_is_critical(&u));
+}
+
+static void refusals_form_a_series_until_they_pause(void **state)
+{
+    struct refusals r = {0};
+    for (uint64_t now_ms = 1; now_ms <= 3; now_ms++) {
+        refusal_record(&r, now_ms, REFUSAL_LIMIT, slice_str("a"), "test");
+    }
+    assert_int_equal(r.next_log_ms[REFUSAL_LIMIT], 1 + REFUSAL_LOG_MS);
+    assert_int_equal(refusal_recent_count(&r, 2 + REFUSAL_SERIES_MS), 3);
+    assert_int_equal(refusal_recent_count(&r, 3 + REFUSAL_SERIES_MS), 0);
+    refusal_record(&r, 3 + REFUSAL_SERIES_MS, REFUSAL_LIMIT, slice_str("a"),
+                   "test");
+    assert_int_equal(refusal_recent_count(&r, 3 + REFUSAL_SERIES_MS), 1);
+    assert_int_equal(r.counts[REFUSAL_LIMIT], 4);
+}
+
 static void follows_memory(void **state)
 {
     struct unread u;
@@ -142,6 +195,9 @@ int main(void)
         cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
         cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
         cmocka_unit_test(other_memory_counts_for_the_total),
+        cmocka_unit_test(budgets_apply_only_with_limits),
+        cmocka_unit_test(reads_wait_before_anything_is_rejected),
+        cmocka_unit_test(refusals_form_a_series_until_they_pause),
         cmocka_unit_test(follows_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -381,6 +381,11 @@ static void tenants_are_near_their_limits(void **state)
     begin(3, false);
     c.reports[2].delayed_clients = 1;
     expect(NULL, "client_delayed ");
+    begin(3, false);
+    c.reports[2].recent_refusals = 2;
+    expect(NULL, "");
+    c.reports[2].recent_refusals = 3;
+    expect(NULL, "requests_rejected ");
 }
 
 static void set_backups(uint32_t count, int64_t age_s, int64_t interval_s)

@@ -66,7 +66,7 @@ static void a_job_must_return_when_its_view_expires(void **state)
 }
 
 static void
-a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
+a_stalled_client_is_closed_when_others_reach_the_ceiling(void **state)
 {
     struct fixture *f = *state;
     struct exchange x;
@@ -77,9 +77,9 @@ a_stalled_client_is_closed_when_others_exceed_the_limit(void **state)
     done(&x);
     WAIT_FOR(f, f->held);
     spin(f);
-    unread.used += unread.max;
+    unread.used += UNREAD_CEILING_FACTOR * unread.max;
     WAIT_FOR(f, f->ended);
-    unread.used -= unread.max;
+    unread.used -= UNREAD_CEILING_FACTOR * unread.max;
     conn_pause(f->conn, false);
     WAIT_FOR(f, f->lost);
     buf_release(&x.body);
@@ -167,7 +167,7 @@ int main(void)
         TEST(other_tenants_do_not_wait_for_the_only_job_that_runs),
         TEST(a_job_must_return_when_its_view_expires),
         TEST(another_tenant_passes_a_burst_of_first_slices),
-        TEST(a_stalled_client_is_closed_when_others_exceed_the_limit),
+        TEST(a_stalled_client_is_closed_when_others_reach_the_ceiling),
         TEST(ended_calls_count_as_unread_behind_a_full_socket),
     };
     io_threads = 1;

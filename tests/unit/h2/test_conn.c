@@ -352,6 +352,7 @@ static void a_part_of_a_chunk_counts_as_reading(void **state)
         assert_false(h2_conn_is_stalled(s.s));
     }
     for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        unread_note_wait(&unread);
         assert_int_equal(h2_conn_is_stalled(s.s), i == UNREAD_CHECKS_MAX);
     }
     end_close(&c);

@@ -148,14 +148,13 @@ static void delete_range(struct model *w)
 
 static void check_events(struct model *w, size_t first)
 {
-    uint32_t count;
-    const struct mvcc_event *e = mvcc_events(w->f.m, &count);
-    assert_int_equal(count, w->all.count - first);
+    uint32_t count = 0;
     struct history h = {.w = w, .next = first};
-    for (uint32_t i = 0; i < count; i++) {
-        visit_event(&h, &e[i]);
-        assert_int_equal(h.next, first + i + 1);
+    for (struct mvcc_event e; mvcc_get_event(w->f.m, count, &e); count++) {
+        visit_event(&h, &e);
+        assert_int_equal(h.next, first + count + 1);
     }
+    assert_int_equal(count, w->all.count - first);
 }
 
 static bool hashed(const struct model *w, const struct model_change *c,

@@ -5,15 +5,12 @@ enum { WORK_MAX = 64 << 10, CROWD = 300 };
 
 static struct unread unread;
 
-static void use_budget(uint64_t revision_bytes_max)
+static void use_budget(void)
 {
     watch_stream_free(f.stream);
     watch_free(f.hub);
-    f.hub = watch_new(
-        &(struct watch_config){.mvcc = &f.store.mvcc,
-                               .work_max = WORK_MAX,
-                               .unread = &unread,
-                               .revision_bytes_max = revision_bytes_max});
+    f.hub = watch_new(&(struct watch_config){
+        .mvcc = &f.store.mvcc, .work_max = WORK_MAX, .unread = &unread});
     f.stream = watch_stream_new(f.hub, 0, emit, NULL);
 }
 
@@ -50,7 +47,7 @@ static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
         PASS_MAX = 2 * WORK_MAX + 9 * KEYS * (WATCH_VISIT_WORK + 20)
     };
     char last[16];
-    use_budget(0);
+    use_budget();
     put_keys(KEYS, "v");
     for (int i = 0; i < CROWD; i++) {
         snprintf(last, sizeof last, "l%d", i);
@@ -82,32 +79,12 @@ static void a_crowd_gets_a_large_revision_in_many_passes(void **state)
     assert_int_equal(stats_now().unsynced_count, 0);
 }
 
-static void too_many_previous_values_cancel_only_their_watcher(void **state)
-{
-    char value[1000] = "";
-    memset(value, 'v', sizeof value - 1);
-    use_budget(WORK_MAX);
-    put_keys(100, value);
-    create(
-        (struct watch_create){.key = S("k"), .end = S("l"), .prev_kv = true});
-    create((struct watch_create){.key = S("k"), .end = S("l")});
-    f.count = 0;
-    delete_keys();
-    while (catch_up()) {
-    }
-    assert_int_equal(f.count, 2);
-    expect("1@102 0 100");
-    assert_non_null(
-        strstr(f.said[0], "0@102 canceled 0 0 cofre: the events of a single"));
-    watch_check(f.hub);
-}
-
 static void previous_values_are_not_copied_for_watchers_that_wait(void **state)
 {
     static char value[WORK_MAX];
     char key[16];
     memset(value, 'v', sizeof value - 1);
-    use_budget(0);
+    use_budget();
     put_keys(CROWD, value);
     for (int i = 0; i < CROWD; i++) {
         snprintf(key, sizeof key, "k%04d", i);
@@ -126,7 +103,7 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
 {
     static char value[2 * WORK_MAX / 3];
     memset(value, 'v', sizeof value - 1);
-    use_budget(0);
+    use_budget();
     unread = (struct unread){.max = 1 << 20, .used = 2 << 20};
     create((struct watch_create){.key = S("a")});
     put("a", value);
@@ -151,7 +128,7 @@ far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
 {
     static char value[10000];
     memset(value, 'v', sizeof value - 1);
-    use_budget(0);
+    use_budget();
     for (int i = 0; i < 4; i++) {
         put("a", value);
     }
@@ -170,7 +147,7 @@ far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
 
 static void while_memory_is_critical_new_events_wait(void **state)
 {
-    use_budget(0);
+    use_budget();
     create((struct watch_create){.key = S("a")});
     unread =
         (struct unread){.max = 1 << 20, .used = 2 << 20, .others = 4 << 20};
@@ -185,7 +162,7 @@ static void a_read_at_the_ceiling_cancels_no_watcher(void **state)
 {
     static char value[20000];
     memset(value, 'v', sizeof value - 1);
-    use_budget(0);
+    use_budget();
     put("a", value);
     put("a", value);
     unread = (struct unread){.max = 1 << 20, .begun = 4 << 20};
@@ -201,7 +178,7 @@ static void matching_a_long_key_counts_as_more_work(void **state)
 {
     static char key[32001];
     memset(key, 'k', sizeof key - 1);
-    use_budget(0);
+    use_budget();
     create((struct watch_create){.key = S("k"), .end = S("l"), .no_put = true});
     put(key, "");
     assert_true(stats_now().work_total > 1000);
@@ -225,7 +202,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_crowd_gets_a_large_revision_in_many_passes),
-        TEST(too_many_previous_values_cancel_only_their_watcher),
+
         TEST(short_of_memory_ordinary_events_are_still_sent),
         TEST(previous_values_are_not_copied_for_watchers_that_wait),
         TEST(far_above_the_limit_watchers_catch_up_slowly_then_not_at_all),

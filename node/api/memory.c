@@ -1,0 +1,75 @@
+/*
+ * A committed entry cannot be rejected, so the memory that it needs must be
+ * available before it is proposed, and must not be taken by responses when it
+ * is applied.
+ */
+#include "internal.h"
+
+enum {
+    /* Leases leave an eighth of the memory for requests, and a third for the
+     * log and unflushed writes, which need no more than this. */
+    WRITE_PATH_BYTES_MAX = 80 << 20,
+};
+
+enum unread_verdict api_memory_request(struct api *a, uint64_t bytes)
+{
+    return unread_request(a->config.unread, bytes,
+                          (int64_t)mvcc_flushing_bytes(*a->mvcc));
+}
+
+void api_memory_promise(struct api *a, int64_t bytes)
+{
+    struct api_writes *all = &a->writes;
+    all->memory += (uint64_t)bytes;
+    if (a->config.unread) {
+        /* The next entry may be one of this member's writes. */
+        a->config.unread->promised =
+            (int64_t)(all->memory > all->next.memory ? all->memory
+                                                     : all->next.memory);
+    }
+}
+
+/* All members hold all leases, also after a restart, so this counts their size
+ * instead of measuring what is free here. An expiry needs memory too. */
+int api_memory_check_leases(const struct api *a)
+{
+    const struct lessor *l = a->config.lessor;
+    uint64_t memory = a->config.memory_bytes, third = memory / 3;
+    uint64_t limit =
+        memory - memory / 8 -
+        (third < WRITE_PATH_BYTES_MAX ? third : WRITE_PATH_BYTES_MAX);
+    uint64_t bytes = lease_memory_bytes(l) +
+                     apply_revocation_memory(a->config.apply, lease_largest(l));
+    return memory && bytes > limit ? API_LEASES_TOO_LARGE : 0;
+}
+
+static uint64_t api_memory_of_next_entry(struct api *a)
+{
+    uint64_t index = mvcc_applied_index(*a->mvcc) + 1;
+    if (index == a->writes.next.index) {
+        return a->writes.next.memory;
+    }
+    const struct raft_entry *e = replica_entry_at(a->config.replica, index);
+    if (e == NULL || e->type != RAFT_ENTRY_NORMAL) {
+        return 0;
+    }
+    a->writes.next.index = index;
+    return apply_entry_memory(a->config.apply, bytes_slice(e->data));
+}
+
+/* Another member has admitted the entry, or a lease has expired, without regard
+ * to the responses here. If the promise exceeds the free memory, the
+ * connections that hold them are closed within about a second. */
+bool api_can_apply(struct api *a)
+{
+    const struct unread *u = a->config.unread;
+    bool is_at_risk = u && u->max && unread_total(u) > u->max && *a->mvcc;
+    if (!is_at_risk && a->writes.next.index == 0) {
+        return true;
+    }
+    a->writes.next.memory = is_at_risk ? api_memory_of_next_entry(a) : 0;
+    a->writes.next.index = is_at_risk ? a->writes.next.index : 0;
+    api_memory_promise(a, 0);
+    return a->writes.next.memory <= UNREAD_LARGE_BYTES ||
+           !unread_is_critical(u);
+}
