@@ -128,9 +128,7 @@ void api_later_fire(void *ctx)
     int err;
     /* After an error of the store, watchers stay where they are until the next
      * tick; the store reports the error itself. */
-    uint64_t work = api_room_work(a);
     more |= watch_catch_up(a->config.watch, &err);
-    api_expire_excuse_step(a, api_room_work_since(a, work));
     bool needs_memory = api_turns_need_memory(a);
     bool waits = !list_empty(&a->reads) || needs_memory ||
                  (!has_room && watch_wants_catch_up(a->config.watch));

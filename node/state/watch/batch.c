@@ -34,8 +34,7 @@ void watch_batch_reset(struct watch_batch *b)
         bytes_unref(b->slots[i].join.bytes);
     }
     b->event_count = b->pair_count = b->slot_count = 0;
-    b->bytes = b->memory = b->encoded_bytes = 0;
-    b->is_full = false;
+    b->bytes = b->memory = 0;
     if (b->pair_capacity > PAIRS_KEPT_MAX) {
         watch_batch_free_arrays(b);
     }
@@ -74,21 +73,18 @@ static uint32_t watch_batch_add_pair(struct watch_batch *b, struct watcher *w,
         slot->first = b->pair_count;
     }
     slot->last = b->pair_count;
-    slot->count++;
-    b->memory += sizeof *b->pairs;
     return slot->lead;
 }
 
 static uint32_t keep_event(struct watch_batch *b, const struct mvcc_event *e)
 {
     ARRAY_RESERVE(b->events, b->event_capacity, b->event_count + 1, 64);
-    b->events[b->event_count] = (struct watch_event){
-        .record = bytes_ref(e->record),
-        .mod_revision = e->mod_revision,
-        .tombstone = e->tombstone,
-        .created = !e->tombstone && e->create_revision == e->mod_revision,
-    };
-    b->memory += sizeof *b->events + RECORD_OVERHEAD + e->record->size;
+    b->events[b->event_count] = watch_event_of(e);
+    bytes_ref(e->record);
+    /* The records of new events are in the delta anyway. */
+    b->memory +=
+        sizeof *b->events +
+        (b->audience == WATCH_LIVE ? 0 : RECORD_OVERHEAD + e->record->size);
     return b->event_count++;
 }
 
@@ -142,7 +138,7 @@ void watch_batch_add(struct watch_hub *h, const struct mvcc_event *event)
     struct batch_addition f = {
         .hub = h,
         .event = event,
-        .visits_max = b->is_full
+        .visits_max = b->memory > WATCH_BATCH_MEMORY_MAX
                           ? 0
                           : WATCH_FREE_WATCHERS +
                                 (spent < max ? (max - spent) / work : 0)};
@@ -156,10 +152,9 @@ void watch_batch_truncate(struct watch_batch *b, struct watch_slot *slot,
                           int64_t revision)
 {
     uint32_t *link = &slot->first;
-    slot->count = slot->last = 0;
+    slot->last = 0;
     while (*link &&
            b->events[b->pairs[*link - 1].event].mod_revision < revision) {
-        slot->count++;
         slot->last = *link;
         link = &b->pairs[*link - 1].next;
     }

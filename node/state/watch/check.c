@@ -56,7 +56,7 @@ void watch_check(const struct watch_hub *h)
     {
         queued++;
     }
-    list_each(jt, safer, &h->starved)
+    list_each(jt, safer, &h->large)
     {
         queued++;
     }

@@ -19,12 +19,16 @@ enum watch_audience {
  * one client seldom delay those of another. */
 enum { WATCH_FREE_WATCHERS = 8, WATCH_FREE_BYTES = 16 << 10 };
 
-/* The largest response while memory is short: the largest event fits. */
-enum { WATCH_SHORT_RESPONSE_BYTES = 4 << 20 };
-
-/* Only a catch-up pass of the main hub collects more events than this, because
- * it can wait for their memory. */
-enum { WATCH_BATCH_EVENTS_MAX = 2 * WATCH_PASS_EVENTS_MAX };
+enum {
+    /* The largest response that a batch makes of several events, or while
+     * memory is short: the largest event fits. large.c makes the others. */
+    WATCH_SHORT_RESPONSE_BYTES = 4 << 20,
+    /* Largest size of a response's header, ids and flags. */
+    WATCH_RESPONSE_OVERHEAD = 96,
+    /* With this much memory, a batch takes events only for the first watcher of
+       its pass. */
+    WATCH_BATCH_MEMORY_MAX = 8 << 20,
+};
 
 /* The part of watch_config.work_max that is used. */
 struct watch_spent {
@@ -65,8 +69,6 @@ struct watcher {
     int64_t id;
     int64_t next_revision; /* first revision whose events it has not received */
     uint32_t batch;        /* index + 1 of its slot in the current batch */
-    /* The memory that it has waited for at `next_revision`; 0: none. */
-    uint32_t wanted_mib : 23;
     bool progress_notify : 1;
     bool prev_kv : 1;
     bool fragment : 1;
@@ -108,11 +110,20 @@ struct watch_event {
     int64_t mod_revision;
     bool tombstone;
     bool created;
-    bool is_measured;        /* `prev_size` is valid */
-    uint32_t prev_size;      /* 0: there is no previous version */
     struct bytes *plain;     /* the `events` field without prev_kv */
     struct bytes *with_prev; /* the `events` field with prev_kv */
 };
+
+/* Borrows the record. */
+static inline struct watch_event watch_event_of(const struct mvcc_event *e)
+{
+    return (struct watch_event){
+        .record = e->record,
+        .mod_revision = e->mod_revision,
+        .tombstone = e->tombstone,
+        .created = !e->tombstone && e->create_revision == e->mod_revision,
+    };
+}
 
 /* An event for a watcher; element of the watcher's linked list in a batch. */
 struct watch_pair {
@@ -135,8 +146,7 @@ struct watch_slot {
     struct watcher *watcher;
     uint32_t first; /* index + 1 of the first pair */
     uint32_t last;  /* index + 1 of the last pair */
-    uint32_t count;
-    uint32_t lead; /* index + 1 of the slot with the `join` of its group */
+    uint32_t lead;  /* index + 1 of the slot with the `join` of its group */
     struct watch_join join; /* used only in the first slot of a group */
 };
 
@@ -149,11 +159,7 @@ struct watch_batch {
     struct watch_slot *slots;
     uint32_t slot_count, slot_capacity;
     uint64_t bytes;
-    uint64_t
-        memory; /* an estimate for the events, their records and the pairs */
-    uint64_t encoded_bytes; /* in `plain` and `with_prev` of the events */
-    bool
-        is_full; /* Further events find all their watchers beyond the budget. */
+    uint64_t memory; /* an estimate for the events and their records */
     enum watch_audience audience;
     struct watch_spent *spent;
     /* The watchers that the last event has found beyond the budget. */
@@ -175,10 +181,8 @@ struct watch_hub {
      * unless memory is short.
      */
     struct list unsynced, crowded;
-    /* Those that wait for memory (large.c) are in neither queue. `ready`
-     * includes `starved_count` of them, which is corrected at each tick. */
-    struct list starved;
-    uint64_t starved_count;
+    struct list large;            /* a third queue, for large.c */
+    struct watch_large *building; /* NULL: no large response is being built */
     bool is_turn_of_crowded;
     bool has_left_out;        /* see watch_choose_pass() */
     uint64_t ready;           /* number of these whose stream is not full */
@@ -243,17 +247,22 @@ void watch_batch_truncate(struct watch_batch *b, struct watch_slot *slot,
 /* Sends a watcher its events of the batch, if the budget allows it. `rank`: the
  * number of watchers before it in the batch. The watcher needs the history from
  * the returned revision on, or INT64_MAX if it got all events. If it got none,
- * slot->first is 0 afterwards. 0: it waits for memory. */
+ * slot->first is 0 afterwards. 0: large.c has taken it over. */
 int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
                       uint32_t rank, int64_t revision);
 
+/* The encoded `events` field of one event; the caller owns it. */
+struct bytes *watch_encode_event(struct watch_hub *h,
+                                 const struct mvcc_event *event, bool prev_kv);
+
 /* large.c */
-/* Takes a watcher of the pass out of its queue, until there is memory for the
- * batch and `bytes` more. */
-void watch_await_memory(struct watcher *w, uint64_t bytes);
-#define WATCH_UNSENDABLE UINT64_MAX /* for `bytes`: no memory would help */
-/* Returns such watchers to the queue, or cancels them. */
-void watch_check_starved(struct watch_hub *h);
+/* Takes over an unsynced watcher that has all events before `revision`. */
+void watch_large_enqueue(struct watcher *w, int64_t revision);
+/* Builds a slice of a response, or sends it. ERR_AGAIN: it waits for memory;
+ * errors of the store. */
+int watch_large_step(struct watch_hub *h);
+/* Frees the response that is being built, if any. */
+void watch_large_abort(struct watch_hub *h);
 
 /* offload.c */
 /* Stops the other thread, because one of the detached watchers is removed. */

@@ -22,7 +22,7 @@ struct watch_hub *watch_new(const struct watch_config *config)
     list_init(&h->streams);
     list_init(&h->unsynced);
     list_init(&h->crowded);
-    list_init(&h->starved);
+    list_init(&h->large);
     return h;
 }
 
@@ -30,6 +30,7 @@ void watch_free(struct watch_hub *h)
 {
     if (h) {
         assert(list_empty(&h->streams));
+        watch_large_abort(h);
         watch_batch_release(&h->batch);
         table_release(&h->groups);
         table_release(&h->ids);
@@ -81,7 +82,7 @@ void watch_notify(struct watch_hub *h)
     b->spent = &h->live;
     struct mvcc_event event;
     for (uint32_t i = 0; mvcc_get_event(*h->mvcc, i, &event); i++) {
-        b->is_full = b->event_count >= WATCH_BATCH_EVENTS_MAX;
+
         watch_batch_add(h, &event);
         for (uint32_t k = 0; k < b->surplus_count; k++) {
             watch_unsync(b->surplus[k], revision);
@@ -96,6 +97,7 @@ void watch_notify(struct watch_hub *h)
         }
     }
     watch_batch_reset(b);
+    b->spent = NULL;
 }
 
 void watch_renew(struct watch_hub *h)
@@ -117,8 +119,8 @@ struct pass {
     uint32_t sent_revisions; /* revisions with events for a watcher */
     uint32_t events_before;  /* events in the batch before `revision` */
     bool is_late;            /* see mvcc_time_slice_is_over() */
-    bool is_abandoned;       /* no watcher gets the events of this pass */
-    uint64_t checked_bytes;  /* the batch's memory at the last check */
+    bool is_too_large;       /* `revision` does not fit into the batch */
+    uint64_t full_bytes;     /* the batch's memory when it became full, or 0 */
     bool cut;                /* the pass ended early, before `revision` */
 };
 
@@ -130,29 +132,6 @@ static bool pass_full(const struct pass *p)
            b->pair_count >= WATCH_PASS_PAIRS_MAX ||
            b->spent->matching > p->hub->config.work_max / 2 ||
            b->bytes >= WATCH_PASS_BYTES_MAX;
-}
-
-/* A pass cannot end within a revision. If memory runs out there, only the first
- * watcher gets further events, unless it is the cause. */
-static bool watch_pass_has_memory(struct pass *p)
-{
-    enum { CHECK_BYTES = 1 << 20 };
-    struct watch_hub *h = p->hub;
-    struct watch_batch *b = &h->batch;
-    if (b->memory <= UNREAD_LARGE_BYTES ||
-        b->memory < p->checked_bytes + CHECK_BYTES) {
-        return true;
-    }
-    if (h->is_offload) {
-        h->too_large = p->revision;
-        return false;
-    }
-    if (b->is_full) {
-        return false;
-    }
-    p->checked_bytes = b->memory;
-    b->is_full = unread_free_bytes(h->config.unread, CHECK_BYTES) < CHECK_BYTES;
-    return true;
 }
 
 static bool watch_read_event(void *ctx, const struct mvcc_event *event)
@@ -167,9 +146,14 @@ static bool watch_read_event(void *ctx, const struct mvcc_event *event)
             return false;
         }
     }
-    if (!watch_pass_has_memory(p)) {
-        p->is_abandoned = true;
-        return false;
+    uint64_t memory = p->hub->batch.memory;
+    if (memory > WATCH_BATCH_MEMORY_MAX) {
+        /* Only the first watcher can have added to a full batch. */
+        p->full_bytes = p->full_bytes ? p->full_bytes : memory;
+        p->is_too_large = memory > p->full_bytes + WATCH_PASS_BYTES_MAX;
+        if (p->is_too_large) {
+            return false;
+        }
     }
     p->read++;
     p->is_late = mvcc_time_slice_is_over(*p->hub->mvcc, event->record->size) ||
@@ -289,8 +273,8 @@ static void watch_end_pass(struct watch_hub *h, int64_t next_revision, bool ok)
     }
 }
 
-/* Sends the first watcher of an abandoned pass its events before `revision`. If
- * it has none, it waits for the memory of that revision. */
+/* Sends the first watcher of a pass its events before a revision that is too
+ * large. If it has none, large.c sends that revision. */
 static void watch_defer_first(struct watch_hub *h, int64_t revision)
 {
     struct watch_batch *b = &h->batch;
@@ -301,14 +285,13 @@ static void watch_defer_first(struct watch_hub *h, int64_t revision)
     if (slot->first) {
         watch_end_pass_for(h, 0, revision, mvcc_revision(*h->mvcc));
     } else {
-        watch_advance(w, revision);
-        watch_await_memory(w, b->memory / 2); /* the least for its response */
+        watch_large_enqueue(w, revision);
     }
 }
 
 bool watch_wants_catch_up(const struct watch_hub *h)
 {
-    return h->ready > h->starved_count;
+    return h->ready > 0 || h->building;
 }
 
 bool watch_catch_up(struct watch_hub *h, int *ret_err)
@@ -317,9 +300,12 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     if (unread_is_critical(h->config.unread)) {
         return false;
     }
+    int large_err = watch_large_step(h);
     int64_t from = watch_choose_pass(h);
     if (h->pass_count == 0) {
-        return watch_wants_catch_up(h) && unread_has_room(h->config.unread);
+        *ret_err = large_err == ERR_AGAIN ? 0 : large_err;
+        return large_err == 0 && watch_wants_catch_up(h) &&
+               (h->building || unread_has_room(h->config.unread));
     }
     struct pass p = {.hub = h, .revision = from - 1};
     struct watch_spent spent = {0};
@@ -330,11 +316,13 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     if (from <= mvcc_revision(*h->mvcc)) {
         err = mvcc_history(*h->mvcc, from, watch_read_event, &p);
     }
-    if (p.is_abandoned && !h->is_offload) {
+    if (p.is_too_large && h->is_offload) {
+        h->too_large = p.revision;
+    } else if (p.is_too_large) {
         watch_defer_first(h, p.revision);
     }
     watch_end_pass(h, p.cut ? p.revision : mvcc_revision(*h->mvcc) + 1,
-                   err == 0 && !p.is_abandoned);
+                   err == 0 && !p.is_too_large);
     watch_batch_reset(&h->batch);
     h->batch.spent = NULL;
     *ret_err = err;

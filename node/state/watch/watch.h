@@ -150,8 +150,7 @@ void watch_renew(struct watch_hub *h);
 bool watch_catch_up(struct watch_hub *h, int *ret_err);
 /* True when a pass would find work. */
 bool watch_wants_catch_up(const struct watch_hub *h);
-/* Sends the periodic progress notifications that are due, and checks the
- * watchers that wait for memory. */
+/* Sends the periodic progress notifications that are due. */
 void watch_tick(struct watch_hub *h, uint64_t now_ms);
 /* The store was replaced by a snapshot: every watcher continues from the
  * history of the new one. */

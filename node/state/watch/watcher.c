@@ -37,7 +37,7 @@ bool watch_is_early(const struct watcher *w, int64_t revision)
 
 void watch_advance(struct watcher *w, int64_t next_revision)
 {
-    w->wanted_mib = next_revision == w->next_revision ? w->wanted_mib : 0;
+
     if (w->next_revision < next_revision) {
         w->next_revision = next_revision;
         list_remove(&w->in_early);
@@ -363,7 +363,6 @@ static void adapt_progress(struct watch_stream *s)
 
 void watch_tick(struct watch_hub *h, uint64_t now_ms)
 {
-    watch_check_starved(h);
     if (h->config.progress_interval_ms == 0) {
         return;
     }

@@ -9,6 +9,7 @@ struct history {
     void *ctx;
     struct buf expanded;
     bool ended;
+    uint32_t first_sub; /* earlier events of the first revision are skipped */
 };
 
 /* Passes the record at the cursor to `visit` as an event with a copy of it. */
@@ -34,6 +35,7 @@ static int visit_row(struct history *h, const struct mvcc_records *r)
         .tombstone = tombstone,
         .key = mvcc_record_key(record->data, kv.key.size),
         .mod_revision = main,
+        .sub = (uint32_t)stored.rev.sub,
         .create_revision = kv.create_revision,
         .record = record,
     };
@@ -49,7 +51,8 @@ static int visit_rows(struct history *h, int64_t from, int64_t until)
     struct mvcc_records r;
     int err = mvcc_records_open(mvcc_reader(h->m), h->m->tables.rev, &r);
     r.reads_ahead = h->m->reads_ahead;
-    err = err ? err : mvcc_records_seek(&r, (struct mvcc_rev){from, 0});
+    err = err ? err
+              : mvcc_records_seek(&r, (struct mvcc_rev){from, h->first_sub});
     while (err == 0 && !h->ended &&
            !mvcc_records_is_after(&r, until - 1, &err)) {
         err = visit_row(h, &r);
@@ -63,13 +66,17 @@ static int visit_rows(struct history *h, int64_t from, int64_t until)
 static void visit_delta(struct history *h, const struct mvcc_delta *d,
                         int64_t from)
 {
-    for (size_t i = mvcc_delta_lower(d, from); !h->ended && i < d->rec_count;
-         i++) {
+    size_t i = mvcc_delta_lower(d, from);
+    if (i < d->rec_count && mvcc_delta_rec(d, i)->main == from) {
+        i += h->first_sub;
+    }
+    for (; !h->ended && i < d->rec_count; i++) {
         struct mvcc_rec *rec = mvcc_delta_rec(d, i);
         struct mvcc_event event = {
             .tombstone = rec->tombstone,
             .key = mvcc_rec_key(rec),
             .mod_revision = rec->main,
+            .sub = rec->sub,
             .create_revision = rec->create_revision,
             .record = rec->record,
         };
@@ -91,10 +98,18 @@ int mvcc_history(struct mvcc *m, int64_t from,
                  bool (*visit)(void *ctx, const struct mvcc_event *event),
                  void *ctx)
 {
+    return mvcc_history_resume(m, from, 0, visit, ctx);
+}
+
+int mvcc_history_resume(struct mvcc *m, int64_t from, uint32_t sub,
+                        bool (*visit)(void *ctx,
+                                      const struct mvcc_event *event),
+                        void *ctx)
+{
     if (from < m->compact_revision) {
         return ERR_COMPACTED;
     }
-    struct history h = {.m = m, .visit = visit, .ctx = ctx};
+    struct history h = {.m = m, .visit = visit, .ctx = ctx, .first_sub = sub};
     int64_t until = mvcc_first_in_delta(m);
     int err = 0;
     if (from < until) {

@@ -239,6 +239,7 @@ int mvcc_value_size_at(struct mvcc *m, struct slice key, int64_t revision,
 
 /* An event of a closed transaction. */
 struct mvcc_event {
+    uint32_t sub; /* its position within the revision */
     bool tombstone;
     struct slice key;
     int64_t mod_revision;
@@ -257,6 +258,12 @@ bool mvcc_get_event(const struct mvcc *m, uint32_t sub,
 int mvcc_history(struct mvcc *m, int64_t from,
                  bool (*visit)(void *ctx, const struct mvcc_event *event),
                  void *ctx);
+/* The same from the event `sub` of that revision, which an earlier call has
+ * visited. */
+int mvcc_history_resume(struct mvcc *m, int64_t from, uint32_t sub,
+                        bool (*visit)(void *ctx,
+                                      const struct mvcc_event *event),
+                        void *ctx);
 
 /* ---- background ---- */
 /* Applied index and term of the last flush: a restart replays the log from

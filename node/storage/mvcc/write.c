@@ -249,6 +249,7 @@ bool mvcc_get_event(const struct mvcc *m, uint32_t sub,
         .tombstone = rec->tombstone,
         .key = mvcc_rec_key(rec),
         .mod_revision = rec->main,
+        .sub = rec->sub,
         .create_revision = rec->create_revision,
         .record = rec->record,
     };

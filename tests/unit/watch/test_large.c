@@ -9,7 +9,7 @@ static int64_t free_bytes;
 
 static int64_t measure(int64_t wanted)
 {
-    return free_bytes - unread_total(&unread);
+    return free_bytes - unread_total(&unread) - unread.begun;
 }
 
 /* Writes the keys as revision 2. */
@@ -29,8 +29,10 @@ static void fill(int count, size_t value_size, int64_t free_mib)
     mvcc_end(f.store.mvcc, ++f.index, 1);
     watch_stream_free(f.stream);
     watch_free(f.hub);
-    f.hub = watch_new(&(struct watch_config){
-        .mvcc = &f.store.mvcc, .work_max = MIB, .unread = &unread});
+    f.hub = watch_new(&(struct watch_config){.mvcc = &f.store.mvcc,
+                                             .response_bytes_max = 2 * MIB,
+                                             .work_max = 16 * MIB,
+                                             .unread = &unread});
     f.stream = watch_stream_new(f.hub, 0, emit, NULL);
 }
 
@@ -42,12 +44,11 @@ static void watch_all(bool prev_kv)
 
 static void settle(void)
 {
-    for (int ticks = 0; ticks < 3; ticks++) {
-        for (int passes = 0; catch_up(); passes++) {
-            assert_true(passes < 10);
-        }
+    for (bool has_more = true; has_more;) {
+        uint64_t before = mvcc_work(f.store.mvcc);
+        has_more = catch_up();
+        assert_in_range(mvcc_work(f.store.mvcc) - before, 0, 6 * MIB);
         watch_check(f.hub);
-        watch_tick(f.hub, 0);
     }
 }
 
@@ -73,7 +74,7 @@ static void expect_relist(void)
 
 static void watchers_share_all_previous_values(void **state)
 {
-    fill(200, VALUE_BYTES, 24);
+    fill(200, VALUE_BYTES, 28);
     watch_all(true);
     watch_all(true);
     delete_all();
@@ -92,7 +93,7 @@ static void watchers_share_all_previous_values(void **state)
 
 static void a_watcher_waits_for_memory_that_responses_hold(void **state)
 {
-    fill(200, VALUE_BYTES, 24);
+    fill(200, VALUE_BYTES, 28);
     watch_all(true);
     unread_count_used(&unread, 10 * MIB);
     delete_all();
@@ -116,21 +117,75 @@ values_that_never_fit_make_only_their_watcher_list_again(void **state)
 
 static void json_needs_room_for_its_copies(void **state)
 {
-    fill(200, VALUE_BYTES, 24);
+    fill(200, VALUE_BYTES, 28);
     watch_stream_expect_json(f.stream);
     watch_all(true);
     delete_all();
     expect_relist();
 }
 
-static void too_many_events_do_not_affect_the_watcher_of_one_key(void **state)
+static void many_events_do_not_delay_the_watcher_of_one_key(void **state)
 {
-    fill(80000, 0, 0);
+    fill(150000, 0, 28);
+    create((struct watch_create){.key = S("k149999"), .watch_id = 1});
     watch_all(false);
-    create((struct watch_create){.key = S("k079999")});
     delete_all();
+    expect("0@3 0 150000");
     expect("1@3 0 1");
-    expect_relist();
+    create((struct watch_create){
+        .key = S("k"), .end = S("l"), .start_revision = 3, .watch_id = 7});
+    create((struct watch_create){
+        .key = S("k149999"), .start_revision = 3, .watch_id = 8});
+    f.count = 0;
+    settle();
+    expect("8@3 0 1");
+    expect("7@3 0 150000");
+}
+
+/* Returns while the response is being built from the delta. */
+static void begin_fragments(void)
+{
+    fill(200, VALUE_BYTES, 28);
+    create((struct watch_create){.key = S("k000010"),
+                                 .end = S("k000190"),
+                                 .start_revision = 2,
+                                 .fragment = true});
+    f.count = 0;
+    while (unread.begun < 3 * MIB) {
+        assert_true(catch_up());
+    }
+}
+
+static void fragments_continue_across_a_flush(void **state)
+{
+    begin_fragments();
+    put("k000050", "later");
+    store_flush(&f.store);
+    settle();
+    for (int i = 0; i < 8; i++) {
+        expect("0@3 fragment 0 20");
+    }
+    expect("0@3 0 20");
+    expect("0@3 0 1");
+}
+
+static void canceling_the_watcher_frees_its_response(void **state)
+{
+    begin_fragments();
+    watch_cancel(f.stream, 0);
+    settle();
+    assert_int_equal(f.count, 1);
+    assert_int_equal(unread.begun, 0);
+}
+
+static void a_compaction_ends_the_response(void **state)
+{
+    begin_fragments();
+    put("x", "");
+    assert_int_equal(mvcc_compact(f.store.mvcc, 3, NULL, NULL), 0);
+    settle();
+    expect("0@0 canceled 3 0");
+    assert_int_equal(unread.begun, 0);
 }
 
 int main(void)
@@ -140,7 +195,10 @@ int main(void)
         TEST(a_watcher_waits_for_memory_that_responses_hold),
         TEST(values_that_never_fit_make_only_their_watcher_list_again),
         TEST(json_needs_room_for_its_copies),
-        TEST(too_many_events_do_not_affect_the_watcher_of_one_key),
+        TEST(fragments_continue_across_a_flush),
+        TEST(canceling_the_watcher_frees_its_response),
+        TEST(a_compaction_ends_the_response),
+        TEST(many_events_do_not_delay_the_watcher_of_one_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
