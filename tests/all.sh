@@ -128,6 +128,8 @@ suite_greedy-cluster() {
     fi
 }
 suite_parity() { ROWS='' tests/parity/parity.sh short; }
+# With this seed, concurrent JSON lists fill the memory.
+suite_greedy-unlimited() { LIMITS=0 THREADS=2 KIND=http EPISODES=1 make -s greedy SEED=52; }
 suite_arm64() {
     if [[ ${SYSTEMS:-1} == 0 ]]; then
         echo "left out: all, which \`make proof\` runs"
@@ -346,11 +348,11 @@ proof)
     [[ ${SYSTEMS:-1} == 0 ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane 5000 lint crash unit sim life sim-bugs model fuzz arm64 &
     lane 8500 weather conformance diff tls tsan instructions system-calls go greedy \
-        greedy-cluster parity &
+        greedy-cluster greedy-unlimited parity &
     FREE_PORTS="$work/free-5000 $work/free-8500" run_suite e2e &
     wait
     close lint unit crash sim life sim-bugs model fuzz arm64 weather conformance diff \
-        tls tsan instructions system-calls go greedy greedy-cluster parity e2e
+        tls tsan instructions system-calls go greedy greedy-cluster greedy-unlimited parity e2e
     ;;
 *)
     echo "usage: tests/all.sh test|proof" >&2

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -106,6 +107,31 @@ void heap_count(size_t size)
     } else if (resident < lowest) {
         atomic_store(&lowest_bytes, resident);
     }
+}
+
+void *heap_resize(void *old, size_t size)
+{
+    enum { STEP_BYTES = 1 << 20 };
+    size_t old_size = malloc_usable_size(old), page = machine_page_bytes();
+    /* Only a block with a mapping of its own ends with a page. realloc() moves
+     * such a block without copying it. */
+    bool is_mapped = ((uintptr_t)old + old_size) % page == 0;
+    if (old_size < HEAP_HUGE_BYTES || size <= old_size || is_mapped) {
+        return realloc(old, size);
+    }
+    uint8_t *from = old, *to = malloc(size);
+    if (to == NULL) {
+        return NULL;
+    }
+    size_t at = page - (uintptr_t)from % page;
+    memcpy(to, from, at);
+    for (; old_size - at >= STEP_BYTES; at += STEP_BYTES) {
+        memcpy(to + at, from + at, STEP_BYTES);
+        madvise(from + at, STEP_BYTES, MADV_DONTNEED);
+    }
+    memcpy(to + at, from + at, old_size - at);
+    free(old);
+    return to;
 }
 
 void heap_trim(void)

@@ -23,6 +23,10 @@ bool heap_keep_freed(void);
 void heap_set_count(uint32_t count);
 /* Call before allocating `size` bytes. Any thread. */
 void heap_count(size_t size);
+/* realloc() for at least HEAP_HUGE_BYTES, which never has both copies of a huge
+ * block in memory. */
+enum { HEAP_HUGE_BYTES = 8 << 20 };
+void *heap_resize(void *old, size_t size);
 /* Returns freed memory to the system. Any thread. */
 void heap_trim(void);
 /* Whether heap_keep_freed() has succeeded, which heap_free_bytes() needs. */

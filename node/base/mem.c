@@ -38,7 +38,9 @@ void *mem_zalloc(size_t size)
 
 void *mem_realloc(void *old, size_t size)
 {
-    return mem_check(realloc(old, mem_announce(size)));
+    size = mem_announce(size);
+    return mem_check(size < HEAP_HUGE_BYTES ? realloc(old, size)
+                                            : heap_resize(old, size));
 }
 
 void *mem_dup(const void *data, size_t size)
