@@ -374,6 +374,8 @@ static int hub_answer_read_event(struct answer *a, struct slice message)
             event.is_delete = f.value != 0;
         } else if (f.number == EVENT_KV && f.wire == PROTO_BYTES) {
             err = read_mod_revision(f.bytes, &event.revision);
+        } else if (f.number == EVENT_PREV_KV && f.wire == PROTO_BYTES) {
+            e->prev_bytes += f.bytes.size;
         }
         if (err) {
             return err;
@@ -382,6 +384,7 @@ static int hub_answer_read_event(struct answer *a, struct slice message)
     if (more == 0) {
         ARRAY_RESERVE(e->list, a->capacity, e->count + 1, 4);
         e->list[e->count++] = event;
+        e->bytes += event.message.size;
     }
     return more;
 }
@@ -568,6 +571,25 @@ static void created(struct hub_broadcast *b, const struct hub_header *header)
 
 /* ---- events and progress ---- */
 
+/* As on a member, the client is told to list its keys again. */
+static void hub_end_too_large(struct hub_watcher *w,
+                              const struct hub_header *header, int64_t revision)
+{
+    static const char reason[] = "cofre: the events of one revision exceed the "
+                                 "proxy's free memory; list the keys again";
+    struct hub_stream *s = w->stream;
+    const struct hub_response say = {.header = header,
+                                     .watch_id = w->id,
+                                     .canceled = true,
+                                     .compact_revision = revision + 1,
+                                     .reason = slice_str(reason)};
+    unread_refuse(s->hub->config.unread, REFUSAL_WATCH, slice_str(""), reason);
+    w->broadcast->count--;
+    w->broadcast = NULL;
+    hub_watcher_free(w);
+    hub_send(s, &say, NULL);
+}
+
 /* A watcher whose client is too slow for these events leaves the broadcast, and
  * gets them when it returns. */
 static void hub_send_all_events(struct hub_broadcast *b, struct answer *a)
@@ -578,6 +600,10 @@ static void hub_send_all_events(struct hub_broadcast *b, struct answer *a)
     {
         struct hub_watcher *w =
             container_of(it, struct hub_watcher, in_broadcast);
+        if (w->next <= last && !hub_events_fit(w, &a->events)) {
+            hub_end_too_large(w, &a->header, last);
+            continue;
+        }
         bool is_sent = hub_send_events(w, &a->header, &a->events);
         int64_t next = is_sent ? last + 1 : first;
         w->next = w->next > next ? w->next : next;

@@ -101,6 +101,18 @@ static struct bytes *hub_send_encode(const struct hub_watcher *w,
     return b;
 }
 
+static int hub_form_number(const struct hub_watcher *w)
+{
+    return w->prev_kv | w->no_put << 1 | w->no_delete << 2;
+}
+
+bool hub_events_fit(const struct hub_watcher *w, const struct hub_events *e)
+{
+    size_t copies = !e->is_made[hub_form_number(w)] + w->fragment;
+    return unread_fits(e->hub->config.unread,
+                       copies * (e->bytes - (w->prev_kv ? 0 : e->prev_bytes)));
+}
+
 /* Returns a reference, or NULL. */
 static struct bytes *form_of(const struct hub_watcher *w, struct hub_events *e)
 {
@@ -108,7 +120,7 @@ static struct bytes *form_of(const struct hub_watcher *w, struct hub_events *e)
         /* Has seen some of the events: encode the rest only for it. */
         return hub_send_encode(w, e);
     }
-    int form = w->prev_kv | w->no_put << 1 | w->no_delete << 2;
+    int form = hub_form_number(w);
     if (!e->is_made[form]) {
         e->is_made[form] = true;
         e->forms[form] = hub_send_encode(w, e);

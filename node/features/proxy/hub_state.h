@@ -145,8 +145,11 @@ struct hub_events {
     uint32_t count;
     struct bytes *forms[HUB_FORMS];
     bool is_made[HUB_FORMS];
+    size_t bytes, prev_bytes; /* all events, and their previous values */
 };
 void hub_events_release(struct hub_events *e);
+/* False: there is no memory for the watcher's copy of the events. */
+bool hub_events_fit(const struct hub_watcher *w, const struct hub_events *e);
 /* Sends the events that the watcher has requested and not seen yet, if any.
  * False: there are some, but its client is slow, and nothing was sent. */
 bool hub_send_events(struct hub_watcher *w, const struct hub_header *header,

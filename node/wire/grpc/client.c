@@ -98,12 +98,19 @@ void grpc_client_head(struct h2_stream *st, bool is_trailers)
 {
 }
 
-/* Whether `size` more bytes of the message fit, and then a copy of it. */
+/* Whether `size` more bytes of the message fit, and then a copy of it. An open
+ * stream may be shared by many clients, so its owner decides about the copies.
+ */
 static bool grpc_client_has_memory(const struct grpc_client_call *c,
                                    size_t size)
 {
-    return c->channel->unread == NULL || !c->reader.is_in_body ||
-           unread_fits(c->channel->unread, c->reader.body.size + 2 * size);
+    size_t all = c->reader.body.size + size;
+    if (c->channel->unread == NULL || !c->reader.is_in_body ||
+        all <= UNREAD_LARGE_BYTES) {
+        return true;
+    }
+    int64_t wanted = (int64_t)(size + (c->stream.is_ended ? all : 0));
+    return unread_free_bytes(c->channel->unread, wanted) >= wanted;
 }
 
 void grpc_client_data(struct h2_stream *st, struct slice data)

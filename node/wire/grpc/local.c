@@ -225,9 +225,9 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
     uint64_t bytes =
         (uint64_t)get_be32(chunk->data + 1) *
         (grpc_call_is_unary(l->call) ? UNARY_COPIES : STREAM_COPIES);
-    int64_t stuck = (int64_t)s->local_queued, shared = u->shared;
+    int64_t stuck = (int64_t)s->local_queued, most = s->local_bytes + u->shared;
     return unread_request(u, bytes,
-                          -u->begun - (stuck < shared ? stuck : shared)) ==
+                          -u->begun - (stuck < most ? stuck : most)) ==
            UNREAD_WAIT;
 }
 
