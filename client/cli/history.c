@@ -165,7 +165,9 @@ static void history_on_news(void *ctx, const struct cofre_watch_news *n)
 {
     struct reading *r = ctx;
     if (n->canceled) {
-        r->compacted = n->compact_revision;
+        /* With a reason, the revision exists but is too large to be sent. */
+        bool has_reason = n->cancel_reason && n->cancel_reason[0];
+        r->compacted = has_reason ? 0 : n->compact_revision;
         r->cancel_reason_text = arena_strdup(
             &r->x->flags.arena, n->cancel_reason ? n->cancel_reason : "");
         cofre_stop(r->x->client);
