@@ -53,6 +53,10 @@ struct api_callbacks {
     int (*check_users)(void *ctx, bool adds, struct buf *ret_why);
     /* The same for entries of cofre.Limits. May be NULL. */
     int (*check_limits)(void *ctx, struct buf *ret_why);
+    /* The lowest api_entry_memory_max() that another member has reported. With
+     * `refresh`, which is 0 at first, it asks for new reports, and returns 0
+     * until they have arrived. May be NULL. */
+    uint64_t (*peer_entry_memory)(void *ctx, uint64_t *refresh);
     /* grpc_server_busy_part(). May be NULL. */
     double (*busy_part)(void *ctx);
     /* A whole snapshot of at least this revision was sent to a client. May be
@@ -160,6 +164,9 @@ void api_released(struct api *a, const struct grpc_charge *charge);
 /* False: the next committed entry has to wait for memory that responses hold.
  */
 bool api_can_apply(struct api *a);
+/* The memory that an entry can get here once responses and unflushed changes
+ * are gone; 0: unknown. */
+uint64_t api_entry_memory_max(const struct api *a);
 /* Call before an entry is applied and p->done runs; `e` is borrowed until then.
  * `p` NULL: no proposal on this member waits for the entry. */
 void api_applying(struct api *a, const struct raft_entry *e,

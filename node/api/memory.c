@@ -17,6 +17,36 @@ enum unread_verdict api_memory_request(struct api *a, uint64_t bytes)
                           (int64_t)mvcc_flushing_bytes(*a->mvcc));
 }
 
+uint64_t api_entry_memory_max(const struct api *a)
+{
+    const struct unread *u = a->config.unread;
+    if (u == NULL || u->measure == NULL) {
+        return 0;
+    }
+    /* Asking for most of the memory makes a large process return what it has
+     * freed. */
+    int64_t bytes = u->measure(5 * u->max) + unread_total(u) + u->begun +
+                    (int64_t)mvcc_flushing_bytes(*a->mvcc);
+    /* Watches and connections leave an eighth, including the reserve. */
+    return (uint64_t)(bytes > u->max ? bytes : u->max);
+}
+
+enum unread_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
+                                         uint64_t *refresh)
+{
+    const struct api_callbacks *c = &a->config.callbacks;
+    /* A member of the same size always has room for an eighth. */
+    if (c->peer_entry_memory == NULL ||
+        (bytes <= a->config.memory_bytes / 8 &&
+         bytes <= c->peer_entry_memory(c->ctx, NULL))) {
+        return UNREAD_FITS;
+    }
+    uint64_t most = c->peer_entry_memory(c->ctx, refresh);
+    return most == 0       ? UNREAD_WAIT
+           : bytes <= most ? UNREAD_FITS
+                           : UNREAD_TOO_LARGE;
+}
+
 void api_memory_promise(struct api *a, int64_t bytes)
 {
     struct api_writes *all = &a->writes;

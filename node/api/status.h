@@ -42,7 +42,7 @@
       "cofre: the node is out of memory; open fewer requests and watches, "   \
       "or add memory")                                                        \
     X(WRITE_TOO_LARGE, RESOURCE_EXHAUSTED,                                    \
-      "cofre: the write needs more memory than the node has; split it into "  \
+      "cofre: the write needs more memory than a member has; split it into "  \
       "smaller ranges, or add memory")                                        \
     X(LEASES_TOO_LARGE, RESOURCE_EXHAUSTED,                                   \
       "cofre: leases and their keys fill the node's memory; delete leased "   \

@@ -42,8 +42,10 @@ void api_tenants_follow_limits(struct api *a)
     struct unread *u = a->config.unread;
     bool has_limits =
         a->config.has_write_limit || limits_exist(a->tenants.limits);
-    if (u && u->has_limits != has_limits) {
+    bool has_peers = a->config.members->count > 1;
+    if (u && (u->has_limits != has_limits || u->has_peers != has_peers)) {
         u->has_limits = has_limits;
+        u->has_peers = has_peers;
     }
 }
 

@@ -167,7 +167,7 @@ void api_tenants_init(struct api *a);
 void api_tenants_release(struct api *a);
 /* Whether fixed budgets of memory and time apply; see base/unread.h. */
 bool api_is_strict(const struct api *a);
-/* Call when the first limit may have been set, or the last one removed. */
+/* Call when the limits or the members may have changed. */
 void api_tenants_follow_limits(struct api *a);
 void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the
@@ -231,6 +231,10 @@ uint64_t api_write_light_work(const struct api *a);
 /* ---- memory.c ---- */
 /* Whether a write that needs this much memory can be proposed. */
 enum unread_verdict api_memory_request(struct api *a, uint64_t bytes);
+/* Whether the other members can apply changes of this size. *refresh is 0 at
+ * first, and is kept while the write waits for their reports. */
+enum unread_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
+                                         uint64_t *refresh);
 /* Keeps reads from taking the memory of a proposed write; negative: releases
  * it. */
 void api_memory_promise(struct api *a, int64_t bytes);

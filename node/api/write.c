@@ -40,7 +40,9 @@ struct api_queued_write {
     struct apply_weighing weighing; /* `spans` NULL: not begun */
     /* The tenant's `added` and `largest` when the weighing began. */
     uint64_t unseen, largest;
-    uint64_t work, memory; /* the results of the last weighing */
+    /* The results of the last weighing; `memory` includes the response. */
+    uint64_t work, memory, response_bytes;
+    uint64_t refresh; /* see api_memory_ask_peers() */
     uint64_t refuse_ms;
 };
 
@@ -282,6 +284,16 @@ static bool api_write_waits_for_disk(const struct api_queued_write *q)
             unread_spare(u) < 2 * u->max + (int64_t)q->memory);
 }
 
+static enum unread_verdict api_write_request_memory(struct api_queued_write *q)
+{
+    struct api *a = q->call->api;
+    enum unread_verdict own = api_memory_request(a, q->memory);
+    return own == UNREAD_FITS
+               ? api_memory_ask_peers(a, q->memory - q->response_bytes,
+                                      &q->refresh)
+               : own;
+}
+
 /* The work that the weighing has found so far. It is above the limit only if
  * the write has to be rejected. */
 static uint64_t api_write_own_work(const struct api_queued_write *q)
@@ -329,10 +341,11 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         return WRITE_WEIGHS;
     }
     q->work = work;
+    q->response_bytes = g->bytes;
     /* The copies of the request fit into what charge.c has left free. */
     q->memory =
         (q->write.revoked_lease ? q->shape.memory : 0) + g->memory + g->bytes;
-    enum unread_verdict verdict = api_memory_request(a, q->memory);
+    enum unread_verdict verdict = api_write_request_memory(q);
     if (verdict == UNREAD_TOO_LARGE) {
         return api_write_reject(q, API_WRITE_TOO_LARGE);
     }
@@ -483,9 +496,9 @@ void api_write_tick(struct api *a)
         while (!list_empty(held) &&
                api_write_wait(api_write_first(held)) == WRITE_LEFT) {
         }
-        const struct api_queued_write *q =
+        struct api_queued_write *q =
             list_empty(held) ? NULL : api_write_first(held);
-        if (q && api_memory_request(a, q->memory) != UNREAD_WAIT &&
+        if (q && api_write_request_memory(q) != UNREAD_WAIT &&
             !api_write_waits_for_disk(q)) {
             api_write_requeue(a, t);
             api_write_wake(a);

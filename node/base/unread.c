@@ -59,6 +59,15 @@ static int64_t unread_budget_left(const struct unread *u)
            unread_responses(u);
 }
 
+/* The log and the unflushed changes can grow by 3/8 of the memory through other
+ * members, so local requests may exceed their budgets only while that is free.
+ */
+static bool unread_enforces_budgets(const struct unread *u)
+{
+    return unread_is_strict(u) ||
+           (u->has_peers && !unread_has_free(u, 3 * u->max));
+}
+
 static int64_t unread_requested(const struct unread *u)
 {
     return u->requested && clock_rough_ms() < u->requested_until_ms
@@ -145,7 +154,10 @@ bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
 {
     /* A use below this fraction of `max` is not the cause of a shortage. */
     enum { MINOR_DIVISOR = 8 };
-    return (is_in_budget || !unread_is_strict(u)) &&
+    bool is_enforced =
+        !is_in_budget && (use == UNREAD_LASTING ? unread_is_strict(u)
+                                                : unread_enforces_budgets(u));
+    return !is_enforced &&
            (unread_is_off(u) || used <= (uint64_t)u->max / MINOR_DIVISOR ||
             unread_has_free(u, u->max / 4 * use));
 }

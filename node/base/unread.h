@@ -52,6 +52,7 @@ struct unread {
      * always strict. */
     int64_t (*measure)(int64_t wanted);
     atomic_bool has_limits; /* The operator has set a limit. */
+    atomic_bool has_peers;  /* Other members may send entries at any time. */
     /* Admitted writes will allocate this much when they are applied. */
     atomic_int_least64_t promised;
     /* The largest allocation that waits in unread_request(). */
@@ -109,7 +110,8 @@ enum unread_use {
     UNREAD_LASTING = 2, /* The node cannot take it back, as with a watch. */
 };
 /* Whether something that already takes `used` bytes may grow. `is_in_budget`
- * matters only in a strict process. */
+ * matters in a strict process, and when the entries of other members could need
+ * the free memory. */
 bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
                    bool is_in_budget);
 

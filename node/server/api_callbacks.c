@@ -167,6 +167,7 @@ int node_services_start(struct node *n)
                       .status_error = node_findings_status_error,
                       .check_users = node_survey_check_users,
                       .check_limits = node_survey_check_limits,
+                      .peer_entry_memory = node_survey_entry_memory,
                       .busy_part = api_callbacks_busy_part,
                       .backed_up = node_report_backup,
                       .next_request_id = api_callbacks_next_request_id,

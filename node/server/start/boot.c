@@ -363,7 +363,13 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
 static void boot_limit_log(struct raft_config *c)
 {
     uint64_t eighth = machine_memory_bytes() / 8;
-    uint64_t affordable = eighth > c->log_bytes_max ? eighth : c->log_bytes_max;
+    enum { WAITED_BYTES_MIN = 16 << 20 };
+    uint64_t affordable = eighth > WAITED_BYTES_MIN ? eighth : WAITED_BYTES_MIN;
+    uint64_t half = affordable / 2;
+    c->log_bytes_max = half < c->log_bytes_max ? half : c->log_bytes_max;
+    /* The connection to a hung follower holds a copy of what is in flight. */
+    c->inflight_bytes_max =
+        half < c->inflight_bytes_max ? half : c->inflight_bytes_max;
     if (affordable < c->log_bytes_waited_max) {
         c->log_bytes_waited_max = affordable;
     }
@@ -371,7 +377,6 @@ static void boot_limit_log(struct raft_config *c)
      * an entry's data has a header and is allocated on its own. */
     c->entry_overhead_bytes = 3 * sizeof(struct raft_entry) + 40;
     c->log_bytes_accepted_max = c->log_bytes_max + affordable;
-    c->log_bytes_max = eighth < c->log_bytes_max ? eighth : c->log_bytes_max;
     c->log_bytes_reserve =
         (eighth < c->log_bytes_waited_max ? eighth : c->log_bytes_waited_max) /
         2 * 3;

@@ -192,6 +192,7 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     struct api_limit_stats limits;
     api_get_limit_stats(n->api, &limits);
     r->nearly_full_prefixes = limits.nearly_full_count;
+    r->entry_memory_bytes = api_entry_memory_max(n->api);
     r->recent_refusals =
         refusal_recent_count(&n->unread.refusals, clock_rough_ms());
 }

@@ -285,6 +285,25 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
 
 /* A member that has not responded since this one started is trusted only if the
  * cluster has had limits before. */
+uint64_t node_survey_entry_memory(void *ctx, uint64_t *refresh)
+{
+    if (refresh) {
+        *refresh = *refresh ? *refresh : node_survey_refresh(ctx);
+        if (!node_survey_has(ctx, *refresh)) {
+            return 0;
+        }
+    }
+    const struct node_survey *s = ((struct node *)ctx)->survey;
+    uint64_t least = UINT64_MAX;
+    for (uint32_t i = 0; s && i < s->peer_count; i++) {
+        const Pbf__Report *r = s->peers[i]->report;
+        if (r && r->entry_memory_bytes && r->entry_memory_bytes < least) {
+            least = r->entry_memory_bytes;
+        }
+    }
+    return least;
+}
+
 int node_survey_check_limits(void *ctx, struct buf *ret_why)
 {
     struct node *n = ctx;

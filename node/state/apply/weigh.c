@@ -15,6 +15,9 @@ enum {
     /* Each nested Txn moves the responses in it, which is this much cheaper
        than reading them. */
     MOVE_DIVISOR = 4,
+    /* A tombstone's record has this size plus its key. It reuses the memory
+       that a leased key has had in its lease. */
+    TOMBSTONE_RECORD_BYTES = 44,
 };
 
 struct apply_span {
@@ -284,7 +287,9 @@ static bool weigh_visit(void *ctx, const struct mvcc_kv *kv)
         span->value_copies *
             (span->reads_all ? size + WEIGH_RESPONSE_ROW : more);
     if (span->is_deleted) {
-        s->weighing->memory += MVCC_TOMBSTONE_BYTES + kv->key.size;
+        s->weighing->memory +=
+            kv->lease ? MVCC_TOMBSTONE_BYTES - TOMBSTONE_RECORD_BYTES
+                      : MVCC_TOMBSTONE_BYTES + kv->key.size;
     } else if (span->is_sorted) {
         s->weighing->memory += sizeof *kv + kv->key.size;
     } else if (span->value_copies == KEPT_VALUE_COPIES) {

@@ -82,7 +82,6 @@ void watch_notify(struct watch_hub *h)
     b->spent = &h->live;
     struct mvcc_event event;
     for (uint32_t i = 0; mvcc_get_event(*h->mvcc, i, &event); i++) {
-
         watch_batch_add(h, &event);
         for (uint32_t k = 0; k < b->surplus_count; k++) {
             watch_unsync(b->surplus[k], revision);

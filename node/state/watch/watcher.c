@@ -37,7 +37,6 @@ bool watch_is_early(const struct watcher *w, int64_t revision)
 
 void watch_advance(struct watcher *w, int64_t next_revision)
 {
-
     if (w->next_revision < next_revision) {
         w->next_revision = next_revision;
         list_remove(&w->in_early);

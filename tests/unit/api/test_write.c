@@ -830,6 +830,30 @@ static void light_writes_pass_a_deletion_that_waits_for_memory(void **state)
     expect_and_end(&c, GRPC_OK);
 }
 
+static uint64_t reported_bytes;
+
+static uint64_t peer_memory(void *ctx, uint64_t *refresh)
+{
+    return refresh ? reported_bytes : UINT64_MAX;
+}
+
+static void a_large_deletion_must_fit_on_all_members(void **state)
+{
+    struct grpc_call c;
+    fill_without_limits(40);
+    fake.api->config.memory_bytes = 32 * MIB;
+    fake.api->config.callbacks.peer_entry_memory = peer_memory;
+    SEND(&c, "a", del("k", "l"));
+    apply_all_writes();
+    assert_false(c.finished);
+    reported_bytes = 5 * MIB;
+    tick(100);
+    apply_all_writes();
+    expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
+    reported_bytes = 6 * MIB;
+    send_and_expect(del("k", "l"), GRPC_OK);
+}
+
 static void a_slow_flush_only_delays_a_write_that_fits(void **state)
 {
     struct grpc_call c;
@@ -921,6 +945,7 @@ int main(void)
         TEST(short_of_memory_only_large_responses_wait),
         TEST(a_deletion_is_limited_only_by_free_memory),
         TEST(light_writes_pass_a_deletion_that_waits_for_memory),
+        TEST(a_large_deletion_must_fit_on_all_members),
         TEST(a_slow_flush_only_delays_a_write_that_fits),
         TEST(history_stops_no_lock_even_with_a_limit),
         TEST(leased_keys_that_fill_the_memory_can_still_be_updated),

@@ -142,6 +142,9 @@ static void budgets_apply_only_with_limits(void **state)
     assert_true(unread_may_begin(&u) && unread_has_room(&u));
     assert_int_equal(unread_left(&u), 2 * MAX);
     assert_true(unread_allows(&u, UNREAD_LASTING, MAX, false));
+    assert_true(unread_allows(&u, UNREAD_LARGE_REQUEST, MAX, false));
+    u.has_peers = true;
+    assert_false(unread_allows(&u, UNREAD_LARGE_REQUEST, MAX, false));
     u.has_limits = true;
     assert_false(unread_may_begin(&u) || unread_has_room(&u));
     assert_int_equal(unread_left(&u), -MAX);
