@@ -42,10 +42,8 @@ void api_tenants_follow_limits(struct api *a)
     struct unread *u = a->config.unread;
     bool has_limits =
         a->config.has_write_limit || limits_exist(a->tenants.limits);
-    bool has_peers = a->config.members->count > 1;
-    if (u && (u->has_limits != has_limits || u->has_peers != has_peers)) {
+    if (u && u->has_limits != has_limits) {
         u->has_limits = has_limits;
-        u->has_peers = has_peers;
     }
 }
 

@@ -167,7 +167,7 @@ void api_tenants_init(struct api *a);
 void api_tenants_release(struct api *a);
 /* Whether fixed budgets of memory and time apply; see base/unread.h. */
 bool api_is_strict(const struct api *a);
-/* Call when the limits or the members may have changed. */
+/* Call when the limits may have changed. */
 void api_tenants_follow_limits(struct api *a);
 void api_tenants_tick(struct api *a, uint64_t now_ms);
 /* Valid until the next tick. NULL: the call's connection would exceed the

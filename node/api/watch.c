@@ -113,7 +113,7 @@ static int api_watch_authorize(struct api_stream *s,
 
 int api_watch_check_size(const struct api *a, size_t size)
 {
-    const struct unread *u = a->config.unread;
+    struct unread *u = a->config.unread;
     struct watch_stats stats;
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */

@@ -59,13 +59,11 @@ static int64_t unread_budget_left(const struct unread *u)
            unread_responses(u);
 }
 
-/* The log and the unflushed changes can grow by 3/8 of the memory through other
- * members, so local requests may exceed their budgets only while that is free.
- */
-static bool unread_enforces_budgets(const struct unread *u)
+/* The free memory that responses of this size must leave. Beyond their budget,
+ * it has to last until slow readers are disconnected. */
+static int64_t unread_margin(const struct unread *u, int64_t responses)
 {
-    return unread_is_strict(u) ||
-           (u->has_peers && !unread_has_free(u, 3 * u->max));
+    return responses > u->max ? 2 * u->max : responses;
 }
 
 static int64_t unread_requested(const struct unread *u)
@@ -82,7 +80,7 @@ bool unread_has_room(const struct unread *u)
         return true;
     }
     return (total <= u->max || !unread_is_strict(u)) &&
-           unread_has_free(u, unread_min(total, u->max) + unread_requested(u));
+           unread_has_free(u, unread_margin(u, total) + unread_requested(u));
 }
 
 bool unread_may_begin(const struct unread *u)
@@ -92,7 +90,7 @@ bool unread_may_begin(const struct unread *u)
         return true;
     }
     return (unread_is_strict(u) ? all : u->begun) <= u->max &&
-           unread_has_free(u, unread_min(all, u->max) + unread_requested(u));
+           unread_has_free(u, unread_margin(u, all) + unread_requested(u));
 }
 
 int64_t unread_spare(const struct unread *u)
@@ -131,7 +129,7 @@ bool unread_is_full(const struct unread *u)
     bool is_over_budget =
         unread_budget_left(u) < -u->max / 2 || u->others > u->max / 2 * 7;
     return (is_over_budget && unread_is_strict(u)) ||
-           !unread_has_free(u, u->max / 4 * UNREAD_LARGE_REQUEST);
+           !unread_has_free(u, u->max / 4);
 }
 
 bool unread_is_critical(const struct unread *u)
@@ -149,17 +147,32 @@ bool unread_is_tight(const struct unread *u)
 
 /* ---- allocations ---- */
 
-bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
+bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
                    bool is_in_budget)
 {
+    /* The free memory that each use must leave, in quarters of `max`: beyond
+     * its budget, and within it. Large requests leave room for their own copies
+     * in the log and the delta, and for the entries of other members. */
+    static const int margins[][2] = {
+        [UNREAD_SMALL_REQUEST] = {1, 0},
+        [UNREAD_LARGE_REQUEST] = {16, 1},
+        [UNREAD_LASTING] = {2, 2},
+    };
     /* A use below this fraction of `max` is not the cause of a shortage. */
     enum { MINOR_DIVISOR = 8 };
-    bool is_enforced =
-        !is_in_budget && (use == UNREAD_LASTING ? unread_is_strict(u)
-                                                : unread_enforces_budgets(u));
-    return !is_enforced &&
-           (unread_is_off(u) || used <= (uint64_t)u->max / MINOR_DIVISOR ||
-            unread_has_free(u, u->max / 4 * use));
+    if (!is_in_budget && unread_is_strict(u)) {
+        return false;
+    }
+    if (unread_is_off(u) || used <= (uint64_t)u->max / MINOR_DIVISOR) {
+        return true;
+    }
+    int64_t margin = u->max / 4 * margins[use][is_in_budget];
+    int64_t left = unread_measure(u, margin + u->max);
+    /* Stalled readers give up their memory before this has to fail. */
+    if (left < margin + u->max) {
+        unread_note_wait(u);
+    }
+    return left >= margin;
 }
 
 int64_t unread_free_bytes(const struct unread *u, int64_t wanted)

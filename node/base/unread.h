@@ -52,7 +52,6 @@ struct unread {
      * always strict. */
     int64_t (*measure)(int64_t wanted);
     atomic_bool has_limits; /* The operator has set a limit. */
-    atomic_bool has_peers;  /* Other members may send entries at any time. */
     /* Admitted writes will allocate this much when they are applied. */
     atomic_int_least64_t promised;
     /* The largest allocation that waits in unread_request(). */
@@ -102,17 +101,15 @@ bool unread_is_critical(const struct unread *u);
 /* Whether responses are well beyond the point at which reads wait. */
 bool unread_is_tight(const struct unread *u);
 
-/* Each value is the free memory that this use must leave, in quarters of `max`.
- */
 enum unread_use {
-    UNREAD_SMALL_REQUEST = 0,
-    UNREAD_LARGE_REQUEST = 1,
-    UNREAD_LASTING = 2, /* The node cannot take it back, as with a watch. */
+    UNREAD_SMALL_REQUEST,
+    UNREAD_LARGE_REQUEST,
+    UNREAD_LASTING, /* The node cannot take it back, as with a watch. */
 };
-/* Whether something that already takes `used` bytes may grow. `is_in_budget`
- * matters in a strict process, and when the entries of other members could need
- * the free memory. */
-bool unread_allows(const struct unread *u, enum unread_use use, uint64_t used,
+/* Whether something that already takes `used` bytes may grow. Beyond its
+ * budget, it must leave more memory free, and never grows in a strict process.
+ */
+bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
                    bool is_in_budget);
 
 /* The free memory, regardless of budgets. Before it reports less than `wanted`,

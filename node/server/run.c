@@ -83,6 +83,7 @@ static void run_on_tick(void *ctx)
     node_look_ahead_tick(n);
     if (has_store) {
         run_exchange_flush_lags(n);
+        node_fit_log(n);
     }
     run_tick_replica(n);
     node_health_tick(n);

@@ -125,6 +125,7 @@ struct raft_witness {
 
 struct raft {
     struct raft_config config;
+    uint64_t log_bytes_cap; /* see raft_cap_log() */
     struct raft_log log;
     struct raft_conf_state conf;
     uint64_t term;
@@ -441,5 +442,11 @@ void raft_note_debug(struct raft *r, const char *format, ...)
             raft_note_debug(r, __VA_ARGS__); \
         }                                    \
     } while (0)
+
+/* `cap` 0: none. */
+static inline uint64_t raft_capped(uint64_t limit, uint64_t cap)
+{
+    return cap && cap < limit ? cap : limit;
+}
 
 #endif

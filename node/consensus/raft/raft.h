@@ -559,6 +559,10 @@ bool raft_log_lags(const struct raft *r);
 /* Whether this is a follower whose backlog exceeds
  * raft_config.log_bytes_accepted_max. */
 bool raft_log_is_full(const struct raft *r);
+/* Lowers the limits of the log in memory: log_bytes_waited_max to `bytes`,
+ * log_bytes_max to half of that, and log_bytes_accepted_max to their sum. 0
+ * restores them. */
+void raft_cap_log(struct raft *r, uint64_t bytes);
 /* Tells a follower whether the leader needs lagging members for a quorum. */
 void raft_set_needed(struct raft *r, bool is_needed);
 

@@ -268,6 +268,18 @@ static void shrink_log(struct raft *r, uint64_t bytes_max, uint64_t end)
     }
 }
 
+static void raft_trim_log(struct raft *r)
+{
+    uint64_t kept = raft_capped(r->config.log_bytes_max, r->log_bytes_cap / 2);
+    if (kept == 0 || raft_log_memory(r) <= kept || r->incoming.index) {
+        return;
+    }
+    uint64_t index = r->log.applied, waited_for = raft_waited_for(r);
+    shrink_log(r, kept, waited_for < index ? waited_for : index);
+    shrink_log(r, raft_capped(r->config.log_bytes_waited_max, r->log_bytes_cap),
+               index);
+}
+
 void raft_applied(struct raft *r, uint64_t index)
 {
     struct raft_log *l = &r->log;
@@ -280,14 +292,13 @@ void raft_applied(struct raft *r, uint64_t index)
     if (r->incoming.index && index >= r->incoming.index) {
         r->incoming.index = 0;
     }
-    if (r->config.log_bytes_max == 0 ||
-        raft_log_memory(r) <= r->config.log_bytes_max || r->incoming.index) {
-        return;
-    }
-    uint64_t waited_for = raft_waited_for(r);
-    shrink_log(r, r->config.log_bytes_max,
-               waited_for < index ? waited_for : index);
-    shrink_log(r, r->config.log_bytes_waited_max, index);
+    raft_trim_log(r);
+}
+
+void raft_cap_log(struct raft *r, uint64_t bytes)
+{
+    r->log_bytes_cap = bytes;
+    raft_trim_log(r);
 }
 
 void raft_pause_apply(struct raft *r, bool is_paused)

@@ -342,7 +342,8 @@ static void refuse_entries(struct raft *r, const struct raft_message *m,
 static bool raft_replication_exceeds(const struct raft *r, uint64_t reserve)
 {
     const struct raft_log *l = &r->log;
-    uint64_t most = r->config.log_bytes_accepted_max;
+    uint64_t most =
+        raft_capped(r->config.log_bytes_accepted_max, r->log_bytes_cap / 2 * 3);
     return most && raft_log_memory(r) > most + reserve &&
            (l->stable < raft_log_last(l) || l->applied < l->commit);
 }

@@ -72,3 +72,22 @@ void node_trim_memory(struct node *n)
     t->is_busy = true;
     loop_offload(n->loop, memory_work, memory_done, n);
 }
+
+/* A long log saves a restarted follower a snapshot, but on a small node it
+ * takes a quarter of the memory. */
+void node_fit_log(struct node *n)
+{
+    enum { CAP_BYTES_MIN = 16 << 20, SHORT_MS = 10000 };
+    const struct unread *u = &n->unread;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    int64_t wanted = u->max / 2 * 3;
+    if (u->measure == NULL || u->max >= 2 * NODE_LOG_BYTES_MAX) {
+        return;
+    }
+    if (u->measure(wanted) < wanted) {
+        n->short_log_until_ms = now_ms + SHORT_MS;
+    }
+    bool is_capped = now_ms < n->short_log_until_ms || n->members.count == 1;
+    uint64_t cap = u->max > CAP_BYTES_MIN ? (uint64_t)u->max : CAP_BYTES_MIN;
+    raft_cap_log(replica_raft(n->replica), is_capped ? cap : 0);
+}

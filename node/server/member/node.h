@@ -130,7 +130,8 @@ struct node {
     struct node_snapshots snapshots;
     struct node_space *space; /* NULL: --free-space-check-time is 0 */
     struct node_survey *survey;
-    struct node_trim *trim; /* NULL: before its first use */
+    struct node_trim *trim;      /* NULL: before its first use */
+    uint64_t short_log_until_ms; /* see node_fit_log() */
     struct node_cluster_version *version;
     struct replica_proposal witness_removal;
     bool is_removing_witness;

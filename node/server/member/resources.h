@@ -12,5 +12,7 @@ struct node;
 bool node_has_threads(struct node *n);
 /* memory.c: every NODE_UPKEEP_INTERVAL_MS. */
 void node_trim_memory(struct node *n);
+/* Shortens the log in memory while memory is short; at every tick. */
+void node_fit_log(struct node *n);
 
 #endif

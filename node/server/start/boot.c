@@ -363,15 +363,13 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
 static void boot_limit_log(struct raft_config *c)
 {
     uint64_t eighth = machine_memory_bytes() / 8;
-    enum { WAITED_BYTES_MIN = 16 << 20 };
-    uint64_t affordable = eighth > WAITED_BYTES_MIN ? eighth : WAITED_BYTES_MIN;
-    uint64_t half = affordable / 2;
-    c->log_bytes_max = half < c->log_bytes_max ? half : c->log_bytes_max;
-    /* The connection to a hung follower holds a copy of what is in flight. */
-    c->inflight_bytes_max =
-        half < c->inflight_bytes_max ? half : c->inflight_bytes_max;
+    uint64_t affordable = eighth > c->log_bytes_max ? eighth : c->log_bytes_max;
     if (affordable < c->log_bytes_waited_max) {
         c->log_bytes_waited_max = affordable;
+    }
+    /* The connection to a hung follower holds a copy of what is in flight. */
+    if (eighth / 2 < c->inflight_bytes_max) {
+        c->inflight_bytes_max = eighth / 2;
     }
     /* The array of entries is about three times as large as its contents, and
      * an entry's data has a header and is allocated on its own. */

@@ -104,7 +104,7 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
         u && grpc_partial_exceeds_grant(s) &&
         (unread_is_full(u) ||
          (has_waited &&
-          unread_spare(u) < (unread_is_strict(u) ? 3 : 1) * u->max));
+          unread_spare(u) < (unread_is_strict(u) ? 3 * u->max : u->max / 2)));
     list_each(it, next, &s->partials)
     {
         struct grpc_partial *p = container_of(it, struct grpc_partial, link);

@@ -28,6 +28,7 @@ static int finished_set_up(void **state)
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
     store_flush(&fake.store);
+    kvdb_drain(fake.store.db);
     return 0;
 }
 
@@ -175,6 +176,7 @@ static void a_watch_that_its_thread_has_brought_up_to_date(void **state)
         mvcc_end(fake.store.mvcc, ++fake.index, 1);
     }
     store_flush(&fake.store);
+    kvdb_drain(fake.store.db);
     size_t on_loop = bytes_of_caught_up_watch(0);
     assert_in_range(bytes_of_caught_up_watch(1), 0,
                     on_loop + BOOKKEEPING_BYTES_MAX);

@@ -142,9 +142,9 @@ static void budgets_apply_only_with_limits(void **state)
     assert_true(unread_may_begin(&u) && unread_has_room(&u));
     assert_int_equal(unread_left(&u), 2 * MAX);
     assert_true(unread_allows(&u, UNREAD_LASTING, MAX, false));
-    assert_true(unread_allows(&u, UNREAD_LARGE_REQUEST, MAX, false));
-    u.has_peers = true;
     assert_false(unread_allows(&u, UNREAD_LARGE_REQUEST, MAX, false));
+    free_bytes = 4 * MAX;
+    assert_true(unread_allows(&u, UNREAD_LARGE_REQUEST, MAX, false));
     u.has_limits = true;
     assert_false(unread_may_begin(&u) || unread_has_room(&u));
     assert_int_equal(unread_left(&u), -MAX);
@@ -158,6 +158,7 @@ static void reads_wait_before_anything_is_rejected(void **state)
     assert_false(unread_has_room(&u));
     for (int use = UNREAD_LASTING; use >= UNREAD_SMALL_REQUEST; use--) {
         assert_true(unread_allows(&u, use, MAX, true));
+        assert_true(atomic_exchange(&u.waits, 0) > 0);
         assert_false(unread_is_critical(&u));
         free_bytes = MAX / 4 * use - 1;
         assert_false(unread_allows(&u, use, MAX, true));

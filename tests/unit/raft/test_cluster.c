@@ -110,6 +110,26 @@ static void test_needed_follower_uses_its_reserve(void **state)
     cluster_free(c);
 }
 
+static void test_a_cap_shortens_the_log_until_it_is_lifted(void **state)
+{
+    struct cluster *c = cluster_new();
+    struct raft_config config = cluster_config(0);
+    config.log_bytes_max = config.log_bytes_waited_max = 10;
+    config.log_bytes_accepted_max = 20;
+    cluster_bootstrap(c, 3, 0, &config);
+    cluster_elect(c, 1);
+    for (int round = 0; round < 3; round++) {
+        raft_cap_log(c->nodes[3].raft, round == 1 ? 4 : 0);
+        for (int i = 0; i < 14; i++) {
+            put(c, 1, "x");
+            cluster_tick(c, 0, 5);
+        }
+        assert_int_equal(raft_log_bytes(c->nodes[3].raft), round == 1 ? 2 : 10);
+        assert_string_equal(cluster_applied(c, 1), cluster_applied(c, 3));
+    }
+    cluster_free(c);
+}
+
 static void test_tiny_entries_count_with_their_overhead(void **state)
 {
     struct cluster *c = cluster_new();
@@ -548,6 +568,7 @@ int main(void)
         cmocka_unit_test(test_slow_follower_disks),
         cmocka_unit_test(test_slow_follower_holds_few_entries),
         cmocka_unit_test(test_needed_follower_uses_its_reserve),
+        cmocka_unit_test(test_a_cap_shortens_the_log_until_it_is_lifted),
         cmocka_unit_test(test_tiny_entries_count_with_their_overhead),
         cmocka_unit_test(test_full_follower_replaces_uncommitted_entries),
         cmocka_unit_test(test_conflict),
