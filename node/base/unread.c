@@ -220,21 +220,22 @@ void unread_refuse(struct unread *u, enum refusal_reason reason,
 
 void unread_report(struct unread *u, struct unread_conn *c)
 {
-    int64_t more = (int64_t)c->bytes - (int64_t)c->reported;
+    size_t bytes = c->is_held_back ? 0 : c->bytes;
+    int64_t more = (int64_t)bytes - (int64_t)c->reported;
     int64_t own = (int64_t)(c->bytes - c->shared) - (int64_t)c->reported_own;
     bool is_small =
         llabs(more) < UNREAD_REPORT_BYTES && llabs(own) < UNREAD_REPORT_BYTES;
-    if (u == NULL || (is_small && (c->bytes || !c->reported))) {
+    if (u == NULL || (is_small && (c->bytes || !(more | own)))) {
         return;
     }
-    if (c->reported == 0) {
+    if (bytes && c->reported == 0) {
         atomic_fetch_add(&u->holders, 1);
-    } else if (c->bytes == 0) {
+    } else if (bytes == 0 && c->reported) {
         atomic_fetch_sub(&u->holders, 1);
     }
     atomic_fetch_add(&u->used, own);
     atomic_fetch_add(&u->queued, more);
-    c->reported = c->bytes;
+    c->reported = bytes;
     c->reported_own = c->bytes - c->shared;
 }
 
@@ -258,8 +259,7 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     if (c->critical && c->stalled > 1) {
         return 2 * sum >= all;
     }
-    /* Streams that wait for memory may raise the average of `queued` with
-     * events that they share, and are never closed for it. */
+    /* Shared events raise the average of `queued` without taking memory. */
     int64_t used = atomic_load(&u->used);
     bool is_large = sum >= all || (used > u->max &&
                                    (int64_t)c->reported_own * holders >= used);

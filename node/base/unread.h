@@ -60,7 +60,7 @@ struct unread {
     struct refusals refusals;
     atomic_int_least64_t used;   /* bytes that only one output queue has */
     atomic_int_least64_t shared; /* bytes that were passed to unread_share() */
-    atomic_int_least64_t queued; /* the sum of all unread_conn.bytes */
+    atomic_int_least64_t queued; /* the sum of all unread_conn.reported */
     atomic_int_least64_t begun;  /* bytes of reads that are not complete */
     atomic_int_least64_t others; /* bytes that are not responses */
     atomic_uint_least32_t holders; /* connections with unread output */
@@ -197,6 +197,9 @@ static inline void unread_note_wait(struct unread *u)
 struct unread_conn {
     size_t bytes;
     size_t shared; /* the part of `bytes` that unread_share() has counted */
+    /* The output waits for the server, not for the client. It cannot be freed
+     * by closing the connection, so it does not count toward the average. */
+    bool is_held_back;
     size_t reported, reported_own;
     /* For unread_is_stalled(): */
     uint64_t read_before, read_before_slow;

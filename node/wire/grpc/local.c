@@ -368,7 +368,9 @@ void grpc_local_close_stalled(struct grpc_server *s)
     list_each(it, next, &s->locals)
     {
         struct grpc_local *l = container_of(it, struct grpc_local, link);
-        if (grpc_local_is_reading(l)) { /* the server causes the delay */
+        l->unread.is_held_back = grpc_local_is_reading(l);
+        grpc_local_report(l);
+        if (l->unread.is_held_back) {
             l->unread.stalled = 0;
         } else if (unread_is_stalled(s->config.unread, &l->unread,
                                      l->delivered)) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A node with 128 MiB and no configured limits. tests/parity has the ordinary workloads.
+# A node with little memory and no configured limits. tests/parity has the ordinary workloads.
 load ../helper
 
 teardown() {
@@ -24,4 +24,23 @@ teardown() {
     run ctl history --prefix a/ --command-timeout 120s
     is 1 "$status"
     has "$output" "exceed the node's free memory"
+}
+
+@test "a JSON list takes the memory of smaller responses that nobody reads" {
+    local i fd url body all='"key": "YQ==", "range_end": "Yg=="'
+    cluster_init 1
+    (ulimit -S -d 524288 && node_start 1)
+    wait_for 30 node_healthy 1
+    for i in $(seq 70); do
+        head -c 1000000 /dev/zero | tr '\0' x | ctl put "a/$i" >/dev/null
+    done
+    url=$(node_url 1) body="{$all, \"limit\": 9}"
+    for i in 1 2; do
+        exec {fd}<>"/dev/tcp/127.0.0.1/${url##*:}"
+        printf 'POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s' \
+            "${#body}" "$body" >&"$fd"
+        read -r -u "$fd"
+        has "$REPLY" 200
+    done
+    is 70 "$(curl -sf -m 120 "$url/v3/kv/range" -d "{$all}" | jq '.kvs | length')"
 }

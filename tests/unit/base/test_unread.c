@@ -75,6 +75,26 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
     }
 }
 
+static void held_back_output_does_not_hide_a_stalled_connection(void **state)
+{
+    struct unread u = {.max = MAX};
+    struct unread_conn stalled = {.bytes = MAX}, waiting = {.bytes = 4 * MAX};
+    unread_report(&u, &stalled);
+    unread_report(&u, &waiting);
+    waiting.is_held_back = true;
+    unread_report(&u, &waiting);
+    assert_int_equal(unread_total(&u), 5 * MAX);
+    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        unread_note_wait(&u);
+        assert_int_equal(unread_is_stalled(&u, &stalled, 0),
+                         i == UNREAD_CHECKS_MAX);
+    }
+    waiting.bytes = 0;
+    unread_report(&u, &waiting);
+    assert_int_equal(unread_total(&u), MAX);
+    assert_int_equal(u.holders, 1);
+}
+
 /* Returns the number of checks until the connection is closed; 0: never. */
 static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 {
@@ -196,6 +216,7 @@ int main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(reports),
         cmocka_unit_test(stalled),
+        cmocka_unit_test(held_back_output_does_not_hide_a_stalled_connection),
         cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
         cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
         cmocka_unit_test(other_memory_counts_for_the_total),
