@@ -3,7 +3,7 @@
  * Until it receives SIGTERM the program begins a watch through the proxy, then
  * puts the key directly, and waits for the event. Another watch through the
  * proxy, which never ends, must receive each version once; the program writes
- * its last revision to the file $SEEN.
+ * the revision that both have reached to the file $SEEN.
  */
 #include <cofre.h>
 #include <signal.h>
@@ -16,7 +16,7 @@ enum { EVENT_S = 60 };
 
 static atomic_bool is_told;
 static int failed, events;
-static int64_t last_version;
+static int64_t last_version, last_revision;
 
 static void on_term(int number)
 {
@@ -48,7 +48,7 @@ static void on_each(void *ctx, const struct cofre_watch_news *n)
         }
         last_version = version;
         events++;
-        note_seen(kv.mod_revision);
+        last_revision = kv.mod_revision;
     }
 }
 
@@ -109,6 +109,7 @@ int main(int argc, char **argv)
             }
         }
         cofre_watcher_free(w);
+        note_seen(last_revision < seen ? last_revision : seen);
         watches++;
     }
     cofre_watcher_free(each);

@@ -41,14 +41,15 @@ async def write(c):
         await asyncio.sleep(0.01)
 
 
-async def watch(c, last):
+async def watch(c, view, last):
     see = follow()
     async with c.watch("p/key", start_revision=1) as events:
         async for event in events:
             see([event])
             counts["events"] += 1
             with open(os.environ["SEEN"], "w", encoding="ascii") as seen:
-                print(event.mod_revision, file=seen)
+                # A view that falls behind a compaction skips versions.
+                print(min(event.mod_revision, view.revision), file=seen)
             if last.done() and event.version >= last.result():
                 return
 
@@ -105,7 +106,7 @@ async def main():
 
     async with connect() as a, connect() as b, connect() as c, connect(1) as d:
         async with a.session(ttl=LEASE) as session, a.view("p/", on_change) as view:
-            watching = asyncio.create_task(watch(b, last))
+            watching = asyncio.create_task(watch(b, view, last))
             await asyncio.gather(write(d), want_lock(a), want_lock(b), change_mind(c))
             # A write without a response may have been executed.
             revision = await c.put("p/key", "last")
