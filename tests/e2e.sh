@@ -1,15 +1,15 @@
 #!/bin/bash
 # Runs the end-to-end tests on the built binaries.
 #   tests/e2e.sh [BATS-FILE...]        (default: all files of tests/e2e)
-# Three files run in parallel, because most tests wait more than they compute. The output of a
+# Four files run in parallel, because most tests wait more than they compute. The output of a
 # file is printed when it has ended; that of a single file immediately.
 # BUILD, COFRE and COFRECTL as everywhere. ETCD, ETCDCTL34, ETCDCTL37 and ETCDUTL may name etcd's
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
 # checkout/{systems,release}.bats. FREE_PORTS names files to which other suites write their range of ports
-# when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI, which has 45
-# minutes: it skips the three slowest files, and runs only a third of those in ROTATING.
+# when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI: it runs the
+# files in SUBJECTS only if their subject has changed recently.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")/.." && pwd)
@@ -85,18 +85,31 @@ LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history
     console/{pages,status} hosts/operations witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
 
-SLOWEST_FILES=(cluster/branches containers/walkthrough hosts/package)
-ROTATING=(containers/{heal,service,profiles} cofrectl/undo compatibility/upgrade_history
-    cluster/catchup chart/values cluster/members takeover/basic containers/compose_tls
-    chart/pods hosts/separate console/pages cofrectl/compare repair/disk_error)
+# Slow files about packaging and presentation, with the paths that they test. Tests of data
+# safety must not be listed here.
+declare -A SUBJECTS=(
+    [containers/walkthrough]='compose.yml Dockerfile deploy'
+    [containers/service]='compose.yml Dockerfile deploy'
+    [containers/profiles]='compose.yml Dockerfile deploy'
+    [containers/compose_tls]='compose.yml Dockerfile deploy'
+    [hosts/package]='deploy'
+    [chart/values]='helm'
+    [chart/pods]='helm deploy'
+    [console/pages]='node/features/console'
+    [cofrectl/compare]='client/cli'
+)
 
-# The commit decides which third runs, so a second run on it repeats the same tests.
+# Compares with the last commit that is six hours older than HEAD. Without one, all are skipped.
 files_skipped_in_ci() {
-    local i commit
-    commit=$(git -C "$here" rev-parse --short=7 HEAD 2>/dev/null) || commit=0
-    printf '%s\n' "${SLOWEST_FILES[@]}"
-    for i in "${!ROTATING[@]}"; do
-        (((16#$commit + i) % 3 == 0)) || echo "${ROTATING[i]}"
+    local name time base=''
+    time=$(git -C "$here" log -1 --format=%ct 2>/dev/null) &&
+        base=$(git -C "$here" rev-list -1 --first-parent --before="@$((time - 6 * 3600))" HEAD)
+    for name in "${!SUBJECTS[@]}"; do
+        # shellcheck disable=SC2086 # paths
+        if [[ -z $base ]] ||
+            git -C "$here" diff --quiet "$base" -- ${SUBJECTS[$name]} "tests/e2e/$name.bats"; then
+            echo "$name"
+        fi
     done
 }
 
@@ -158,9 +171,10 @@ run_groups() {
     # With job control, because background processes would otherwise ignore SIGINT, which some
     # tests send.
     set -m
-    run_group 12000 6900 &
-    run_group 18900 6900 &
-    run_group 25800 6900 &
+    run_group 12000 5100 &
+    run_group 17100 5100 &
+    run_group 22200 5100 &
+    run_group 27300 5100 &
     for name in ${FREE_PORTS:-}; do
         run_late_group "$name" &
     done
@@ -181,7 +195,7 @@ fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
 if [[ $# -gt 1 && ${SLOWEST:-1} == 0 ]]; then
     slowest=$(files_skipped_in_ci | paste -sd'|')
-    echo "left out: ${slowest//|/, }, which \`make proof\` runs"
+    [[ -z $slowest ]] || echo "left out: ${slowest//|/, }, which \`make proof\` runs"
     mapfile -t files < <(printf '%s\n' "$@" | grep -vE "/($slowest)\.bats")
     set -- "${files[@]}"
 fi
