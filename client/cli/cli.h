@@ -432,6 +432,7 @@ void cli_run_txn(struct cli *x, int argc, char **argv);
 void cli_run_watch(struct cli *x, int argc, char **argv);
 extern const struct cli_command cli_lease;
 extern const struct cli_command cli_member;
+extern const struct cli_command cli_member_ok_to_stop; /* not in etcdctl */
 extern const struct cli_command cli_endpoint;
 /* These three are not in etcdctl. */
 extern const struct cli_command cli_endpoint_log, cli_endpoint_connections,

@@ -302,4 +302,4 @@ const struct cli_command cli_member = {
                     member_run_list),
         CLI_COMMAND(&cli_member, "promote", "<memberID>",
                     "Promotes a learner to a voting member", NULL, run_promote),
-        NULL}};
+        &cli_member_ok_to_stop, NULL}};
