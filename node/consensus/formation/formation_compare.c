@@ -13,6 +13,25 @@ bool formation_has_left_behind(const struct lineage *l,
             members_is_removed(ms, member_id));
 }
 
+bool formation_has_retired(const struct members *own,
+                           const struct members *theirs)
+{
+    for (uint32_t i = 0; i < theirs->count; i++) {
+        if (members_is_removed(own, theirs->list[i].id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool formation_supersedes(const struct formation_report *a,
+                                 const struct formation_report *b)
+{
+    return formation_has_left_behind(&a->lineage, &a->members,
+                                     b->lineage.history.id, b->member_id) &&
+           !formation_has_retired(&b->members, &a->members);
+}
+
 static bool formation_is_separate(const struct formation_report *a,
                                   const struct formation_report *b)
 {
@@ -21,11 +40,7 @@ static bool formation_is_separate(const struct formation_report *a,
     }
     if (history_differs(&a->lineage.history, &b->lineage.history)) {
         /* A member that was left behind learns it from its peers. */
-        return !formation_has_left_behind(&a->lineage, &a->members,
-                                          b->lineage.history.id,
-                                          b->member_id) &&
-               !formation_has_left_behind(&b->lineage, &b->members,
-                                          a->lineage.history.id, a->member_id);
+        return !formation_supersedes(a, b) && !formation_supersedes(b, a);
     }
     /* Ids derive from URLs, so hosts that were first known as "localhost" have
      * equal ones. */

@@ -44,7 +44,8 @@ void node_stranded_compare(struct node *n, const struct formation_report *r)
     bool is_removed = members_is_removed(&r->members, n->id);
     if (history_differs(&n->state.history, &theirs->history)) {
         if (formation_has_left_behind(theirs, &r->members, node_history_id(n),
-                                      n->id)) {
+                                      n->id) &&
+            !formation_has_retired(&n->members, &r->members)) {
             node_removed(n, true);
         }
     } else if (!r->has_leader || !(is_removed || stranded_is_leaderless(n))) {

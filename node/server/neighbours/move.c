@@ -172,20 +172,9 @@ static bool move_is_url_taken(struct node *n)
     return other != NULL;
 }
 
-static void move_check_urls(struct node *n)
+static void move_begin(struct node *n, const struct member *self)
 {
     const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *self = members_find(&n->members, n->id);
-    if (n->host.move.is_under_way || self == NULL ||
-        self->peer_url_count == 0 || !replica_has_leader(n->replica)) {
-        return;
-    }
-    /* Of two copies of a member only one is at the listed URLs, so they do not
-     * overwrite each other's name in turn. */
-    if (!move_has_moved(n, self)) {
-        node_publish_again(n);
-        return;
-    }
     if (move_is_url_taken(n)) {
         return;
     }
@@ -206,6 +195,59 @@ static void move_check_urls(struct node *n)
         }
     }
     move_end_request(n);
+}
+
+static void move_on_new_url(void *ctx, int err, int status,
+                            const char *cluster_id, struct slice body)
+{
+    struct node *n = ctx;
+    const struct member *self = members_find(&n->members, n->id);
+    struct formation_report r;
+    bool is_own = false;
+    n->host.move.is_under_way = false;
+    if (n->stopping || self == NULL || self->peer_url_count == 0) {
+        return;
+    }
+    if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
+        is_own = r.process == n->host.process;
+        formation_report_release(&r);
+    }
+    if (is_own) {
+        move_begin(n, self);
+    } else if (move_may_log(n)) {
+        log_warn(
+            "--initial-advertise-peer-urls does not reach this node; keeping "
+            "the URL in the member list",
+            LOG_STR("advertised", n->config->initial_advertise_peer_urls.text),
+            LOG_STR("listed", self->peer_urls[0]),
+            LOG_STR("what-to-do",
+                    "correct the flag; if only other hosts can reach that URL, "
+                    "set it with cofrectl member update"));
+    }
+}
+
+static void move_check_urls(struct node *n)
+{
+    const struct url_list *own = &n->config->initial_advertise_peer_urls;
+    const struct member *self = members_find(&n->members, n->id);
+    if (n->host.move.is_under_way || self == NULL ||
+        self->peer_url_count == 0 || !replica_has_leader(n->replica)) {
+        return;
+    }
+    /* Of two copies of a member only one is at the listed URLs, so they do not
+     * overwrite each other's name in turn. */
+    if (!move_has_moved(n, self)) {
+        node_publish_again(n);
+        return;
+    }
+    /* The flag may be stale, because etcd ignores it after the first start. */
+    if (address_place_equal(self->peer_urls[0], own->urls[0])) {
+        move_begin(n, self);
+    } else {
+        n->host.move.is_under_way =
+            node_get(n, own->urls[0], PEER_HOST_PATH, REQUEST_TIMEOUT_MS,
+                     move_on_new_url, n);
+    }
 }
 
 /* ---- peers without TLS ---- */
