@@ -174,8 +174,24 @@ bool recovery_is_empty(const struct recovery_point *p)
     return p->revision <= 1;
 }
 
+/* Whether `earlier` was still backed up after `later` had begun, as happens
+ * when a restore drill writes to the same repository. */
+static bool recovery_overlaps(const struct repository_list *list,
+                              const struct recovery_point *earlier,
+                              const struct recovery_point *later)
+{
+    const struct repository_backup *first = list->all;
+    while (first->label.history != later->label.history) {
+        first++;
+    }
+    return earlier->time > first->time ||
+           earlier->label.history >> HISTORY_POSITION_SHIFT ==
+               later->label.history >> HISTORY_POSITION_SHIFT;
+}
+
 /* Chooses among the last states of some histories; `count` is at least 1. */
 static int recovery_choose_history(const struct repository *d,
+                                   const struct repository_list *list,
                                    const struct recovery_point *all,
                                    size_t count, struct recovery_point *ret,
                                    struct buf *why)
@@ -185,12 +201,13 @@ static int recovery_choose_history(const struct repository *d,
     bool are_simultaneous = false;
     for (const struct recovery_point *p = all; p < all + count; p++) {
         if (!recovery_is_empty(p)) {
-            are_simultaneous =
-                written && newest->label.history >> HISTORY_POSITION_SHIFT ==
-                               p->label.history >> HISTORY_POSITION_SHIFT;
             newest = p;
             written++;
         }
+    }
+    for (const struct recovery_point *p = all; p < newest; p++) {
+        are_simultaneous |=
+            !recovery_is_empty(p) && recovery_overlaps(list, p, newest);
     }
     if (written < 2 ||
         (newest->label.history & HISTORY_RESTORED && !are_simultaneous)) {
@@ -396,7 +413,7 @@ static int recovery_find_in(struct repository *d, struct repository_list *list,
                    repository_text(d));
         recovery_append_windows(windows, window_count, why);
     } else {
-        err = recovery_choose_history(d, candidates, count, ret, why);
+        err = recovery_choose_history(d, list, candidates, count, ret, why);
     }
     if (!err && at) {
         uint64_t history = ret->label.history;

@@ -8,7 +8,8 @@
 
 enum { DAY_S = 24 * 3600 };
 
-/* True if the states after backup `b` can also be reconstructed from `a`. */
+/* True if the keys of the states after backup `b` can also be reconstructed
+ * from `a`. */
 static bool retention_replaces(const struct recovery_window *all, size_t count,
                                const struct repository_backup *a,
                                const struct repository_backup *b)
@@ -22,7 +23,7 @@ static bool retention_replaces(const struct recovery_window *all, size_t count,
             is_complete = true;
         }
     }
-    return is_complete && a->users == b->users;
+    return is_complete;
 }
 
 /* States between two backups are reconstructed from the earlier one. It
@@ -41,6 +42,7 @@ static void retention_by_time(struct repository_list *list,
         } else if (kept) {
             b->is_expired = b->time <= rule->now - DAY_S &&
                             b->time / DAY_S == kept->time / DAY_S &&
+                            kept->users == b->users &&
                             retention_replaces(all, count, kept, b);
             kept = b->is_expired ? kept : b;
         } else {
@@ -54,16 +56,23 @@ static void retention_by_time(struct repository_list *list,
 static void retention_by_count(struct repository_list *list,
                                const struct retention_rule *rule)
 {
+    size_t count;
+    struct recovery_window *all = recovery_windows(list, &count);
     bool is_expired = false;
     for (int64_t newer = 0; (size_t)newer < list->count; newer++) {
         struct repository_backup *b =
             &list->all[list->count - 1 - (size_t)newer];
         bool is_in_period =
-            rule->every_s && newer / 2 < rule->keep &&
+            rule->every_s &&
             (rule->now - b->made) / rule->every_s < rule->keep - 1;
         is_expired |= newer >= rule->keep && !is_in_period;
-        b->is_expired = is_expired;
+        b->is_expired =
+            is_expired ||
+            (newer / 2 >= rule->keep && b > list->all &&
+             b[-1].made / rule->every_s == b->made / rule->every_s &&
+             retention_replaces(all, count, b - 1, b));
     }
+    free(all);
 }
 
 /* No state can be reconstructed from the changes before the oldest backup that

@@ -12,7 +12,9 @@ struct retention_rule {
     const char *newest; /* name of the backup just made, which is always kept */
     /* With `keep`, the interval of a job that makes additional backups, as
      * --follow does after a change of users. They do not shorten the period of
-     * `keep` intervals, until there are twice as many backups. 0: none. */
+     * `keep` intervals. Beyond the newest 2 * `keep`, only the first of each
+     * interval is kept, if it has the changes that lead to the others. 0: none.
+     */
     int64_t every_s;
     /* Called after each removal. True: the others are left for the next call,
      * because the caller has more urgent work. NULL: never. */

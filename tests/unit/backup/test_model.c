@@ -37,6 +37,7 @@ static struct run {
     uint64_t seed;
     bool prints;
     bool has_ids, upgrades, follows;
+    bool has_jumped; /* Histories may then appear to overlap in time. */
     struct save_options options;
     struct retention_rule retention;
     struct promise promises[STEPS + 1];
@@ -303,7 +304,8 @@ static void check_default(void)
     int err = fetch(NULL, NULL, &state);
     if (err) {
         REQUIRE(err == ERR_MISMATCH && written);
-        REQUIRE(newest < model.cluster || !p->is_known_restored);
+        REQUIRE(newest < model.cluster || !p->is_known_restored ||
+                run.has_jumped);
         return;
     }
     /* A later cluster replaces this one only if somebody has restored it. */
@@ -445,6 +447,7 @@ static void step(void)
         source_unwatch(&run.source);
     } else if (kind == 23) {
         TELL("a clock jumps by %lld\n", (long long)jump_s);
+        run.has_jumped = true;
         model.job_clock_s += draw(3) ? jump_s : 0;
         model.server_clock_s += draw(3) ? jump_s : 0;
         times_doubt(&model.times, model.server_clock_s);

@@ -412,6 +412,49 @@ static void one_a_day(void **state)
     change_writer_release(&p);
 }
 
+static void frequent_user_changes_keep_the_period(void **state)
+{
+    enum { COUNT = 30, KEEP = 4, EVERY_S = 3600, STEP_S = 300 };
+    struct repository_backup all[COUNT];
+    const time_t start = START_S / EVERY_S * EVERY_S,
+                 now = start + COUNT * STEP_S;
+    for (int i = 0; i < COUNT; i++) {
+        all[i] = (struct repository_backup){.time = start + i * STEP_S,
+                                            .made = start + i * STEP_S,
+                                            .revision = 2 + i,
+                                            .users = 1 + (uint64_t)i};
+    }
+    struct change_file changes = {
+        .chain = start, .until = now, .first = 3, .last = 2 + COUNT};
+    struct repository_list list = {
+        .all = all, .count = COUNT, .changes = &changes, .change_count = 1};
+    retention_choose(&list, &(struct retention_rule){.keep = KEEP,
+                                                     .now = now,
+                                                     .newest = "none",
+                                                     .every_s = EVERY_S});
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(all[i].is_expired,
+                         i * STEP_S % EVERY_S != 0 && i < COUNT - 2 * KEEP);
+    }
+}
+
+static void overlapping_histories_need_a_choice(void **state)
+{
+    const uint64_t first = UINT64_C(1) << HISTORY_POSITION_SHIFT;
+    struct repository_backup all[] = {
+        {.time = START_S, .revision = 5, .label = {true, first}},
+        {.time = START_S + 10,
+         .revision = 9,
+         .label = {true, 2 * first | HISTORY_RESTORED}}};
+    struct repository_list list = {.all = all, .count = 2};
+    struct recovery_point p;
+    assert_int_equal(recovery_find(repository, &list, NULL, &p, &why), 0);
+    assert_int_equal(p.revision, 9);
+    all[0].time += 20;
+    assert_int_equal(recovery_find(repository, &list, NULL, &p, &why),
+                     ERR_MISMATCH);
+}
+
 static void names(void **state)
 {
     static const char *const bad[] = {
@@ -444,6 +487,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(backup_of_the_requested_second, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(damaged_file, setup, teardown),
+        cmocka_unit_test(frequent_user_changes_keep_the_period),
+        cmocka_unit_test_setup_teardown(overlapping_histories_need_a_choice,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(lost_file, setup, teardown),
         cmocka_unit_test_setup_teardown(backup_with_less_than_its_name, setup,
                                         teardown),
