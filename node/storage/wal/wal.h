@@ -149,7 +149,7 @@ void wal_rotate(struct wal *w);
 /* Any thread. A log that a version without compression has created keeps its
  * format, so that this version can still open it. */
 bool wal_keeps_old_format(struct wal *w);
-/* Ends that: frames may be compressed from the next segment on. */
+/* Ends that: the next frame begins a segment in the new format. */
 void wal_leave_old_format(struct wal *w);
 
 /* With no_thread, for the simulator: writes everything that was submitted so

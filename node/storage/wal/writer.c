@@ -338,7 +338,10 @@ static void wal_writer_flush(struct wal *w, struct group *g)
     }
     struct wal_writer *wr = &w->writer;
     uint64_t need = frame_bytes(g->bytes);
-    if (!wr->failed && wr->end + wr->saved_bytes + need > wr->file_bytes) {
+    /* The header of the last segment decides the format after a restart. */
+    bool changes_format = wr->is_plain && !wal_keeps_old_format(w);
+    if (!wr->failed &&
+        (changes_format || wr->end + wr->saved_bytes + need > wr->file_bytes)) {
         switch_segment(w, need);
     }
     bool compresses =

@@ -134,7 +134,12 @@ static void old_log_keeps_its_format(void **state)
         reopen(&l);
         assert_true(wal_keeps_old_format(l.w));
     }
+    wal_rotate(l.w);
+    append(&l, 1, true);
     wal_leave_old_format(l.w);
+    append(&l, 1, true);
+    reopen(&l);
+    assert_false(wal_keeps_old_format(l.w));
     append(&l, ENTRIES, true);
     assert_true(append(&l, ENTRIES, true) < ENTRIES * ENTRY_BYTES / 4);
     reopen(&l);
