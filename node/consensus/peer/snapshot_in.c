@@ -46,7 +46,6 @@ struct peer_snapshot_in {
     uint64_t started_ns;
     /* Used only by the bulk thread while is_job_running: */
     struct buf writing; /* bytes to write */
-    uint64_t written_bytes;
     char *path;
     int fd; /* -1: not open */
     struct pace pace;
@@ -107,12 +106,11 @@ static int write_received(struct peer_snapshot_in *s)
                                              : err;
 }
 
-/* Whether the disk also has room for the store that is made from the snapshot.
+/* The store takes the space that the snapshot frees while it is installed.
  * Any host that knows the cluster's ID can send a snapshot, of any length. */
 static int check_room(struct peer_snapshot_in *s)
 {
-    uint64_t all = s->written_bytes + s->writing.size;
-    if (file_has_room(s->path, s->writing.size + all)) {
+    if (file_has_room(s->path, s->writing.size)) {
         return 0;
     }
     return errno ? errno : ENOSPC;
@@ -127,7 +125,6 @@ static void write_job(void *ctx)
     s->job_errno = s->fd < 0 ? errno : check_room(s);
     if (s->job_errno == 0) {
         s->job_errno = write_received(s);
-        s->written_bytes += s->writing.size;
     }
     if (s->job_errno == 0 && s->is_last) {
         /* The file needs no sync, since the store created from it is synced. */

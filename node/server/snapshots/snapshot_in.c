@@ -117,6 +117,7 @@ static void snapshot_in_fill(void *ctx)
     const struct mvcc_install options = {.least_index = in->snapshot_index,
                                          .is_member = snapshot_in_has_member,
                                          .ctx = &in->message.snapshot->conf,
+                                         .spares_log = true,
                                          .is_unpacked =
                                              wal_keeps_old_format(n->wal)};
     in->err = mvcc_install(in->snapshot, n->paths.incoming, &options,

@@ -217,6 +217,8 @@ struct kvdb_job {
     void (*done)(struct kvdb_job *job, int err);
     /* `run` gets a read transaction, and its errors are not fatal. */
     bool is_read_only;
+    /* ERR_CORRUPT ends only this job, and is reported by kvdb_damage(). */
+    bool is_optional;
     bool no_txn; /* `run` gets NULL instead of a transaction */
     /* The rows staged up to kvdb_submit() are written in the transaction of the
      * last step, after `run`. The steps have priority over those of other long

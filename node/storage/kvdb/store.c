@@ -67,7 +67,9 @@ static int write_step(struct kvdb *db, struct kvdb_job *job)
     }
     if (err != 0 && err != ERR_AGAIN) {
         mdb_txn_abort(txn);
-        if (err != ERR_CANCELED) {
+        if (err == ERR_CORRUPT && job->is_optional) {
+            kvdb_note_damage(NULL, "%s", kvdb_reason(err));
+        } else if (err != ERR_CANCELED) {
             kvdb_store_fail(db, err, "cannot write to", kvdb_reason(err));
         }
         return err;

@@ -153,7 +153,8 @@ mvcc_compact_add(struct mvcc *m, int64_t revision,
                  void (*done)(void *ctx, int err), void *ctx)
 {
     struct mvcc_compaction *c = mem_zalloc(sizeof *c);
-    c->job = (struct kvdb_job){.run = compact_run, .done = compact_done};
+    c->job = (struct kvdb_job){
+        .run = compact_run, .done = compact_done, .is_optional = true};
     c->m = m;
     c->revision = revision;
     c->done = done;

@@ -120,6 +120,23 @@ static bool batch_is_full(const struct mvcc_compact_walk *w)
            w->keys.used >= BATCH_KEY_BYTES;
 }
 
+/* Moves past damage to the next intact record. The damaged ones stay until
+ * their keys are written again. ERR_CORRUPT: the damage hides the next row. */
+static int mvcc_compact_walk_skip_damage(struct mvcc_records *r)
+{
+    for (;;) {
+        struct mvcc_stored s;
+        size_t rows_before = r->row_count;
+        if (r->block.count && mvcc_records_read(r, &s) == 0) {
+            return 0;
+        }
+        int err = mvcc_records_next(r);
+        if (err && (err != ERR_CORRUPT || r->row_count == rows_before)) {
+            return err;
+        }
+    }
+}
+
 /* Reads records into the batch, and sorts it when it is complete. ERR_AGAIN:
  * the step ends before that. */
 static int read_batch(struct step *s)
@@ -130,13 +147,19 @@ static int read_batch(struct step *s)
     int err = mvcc_records_open(s->txn, w->tables->rev, &r);
     r.reads_ahead = true;
     err = err ? err : mvcc_records_seek(&r, w->next);
-    for (int rows = 0; err == 0 && !batch_is_full(w); rows++) {
+    for (int rows = 0;; rows++) {
+        if (err == ERR_CORRUPT && r.row_count) {
+            err = mvcc_compact_walk_skip_damage(&r);
+        }
+        if (err || batch_is_full(w)) {
+            break;
+        }
         if (rows == STEP_ROWS_MAX || bytes >= STEP_ROW_BYTES) {
             err = ERR_AGAIN;
             break;
         }
-        bytes += mvcc_records_bytes(&r).size;
         err = mvcc_compact_walk_read_record(w, &r);
+        bytes += err ? 0 : mvcc_records_bytes(&r).size;
         err = err ? err : mvcc_records_next(&r);
     }
     mvcc_records_close(&r);

@@ -87,12 +87,15 @@ static ZSTD_DDict *mvcc_expander_find(struct expander *x, MDB_txn *txn,
     struct cached_dictionary found = x->cached[at];
     if (found.id != id || found.serial != t->serial || found.zstd == NULL) {
         struct slice bytes;
-        if (mvcc_dictionary_get(txn, t->state, id, &bytes) != 0) {
+        struct buf scratch = BUF_INIT(SIZE_MAX);
+        if (mvcc_dictionary_get(txn, t->state, id, &scratch, &bytes) != 0) {
+            buf_release(&scratch);
             return NULL;
         }
         ZSTD_freeDDict(found.zstd);
         found = (struct cached_dictionary){
             t->serial, id, ZSTD_createDDict(bytes.data, bytes.size)};
+        buf_release(&scratch);
     }
     memmove(x->cached + 1, x->cached, at * sizeof found);
     x->cached[0] = found;
@@ -169,17 +172,20 @@ static void mvcc_compressor_start(struct mvcc_compressor *c)
 {
     struct mvcc_dictionaries all;
     struct slice bytes;
+    struct buf scratch = BUF_INIT(SIZE_MAX);
     c->zstd = mem_check(ZSTD_createCCtx());
     buf_init(&c->frame, SIZE_MAX);
     ZSTD_CCtx_setParameter(c->zstd, ZSTD_c_compressionLevel,
                            MVCC_COMPRESS_LEVEL);
     if (mvcc_dictionaries_read(c->txn, c->state, &all) == 0 && all.newest &&
-        mvcc_dictionary_get(c->txn, c->state, all.newest, &bytes) == 0 &&
+        mvcc_dictionary_get(c->txn, c->state, all.newest, &scratch, &bytes) ==
+            0 &&
         bytes.size) {
         c->dictionary = mem_check(
             ZSTD_createCDict(bytes.data, bytes.size, MVCC_COMPRESS_LEVEL));
         ZSTD_CCtx_refCDict(c->zstd, c->dictionary);
     }
+    buf_release(&scratch);
 }
 
 void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)

@@ -6,7 +6,8 @@
  *
  * Dictionaries are rows of KVDB_STATE, and never change. A frame names its
  * dictionary by id; new values use the one with the highest. Each is stored
- * twice, because all its records would be lost with it.
+ * twice, because all its records would be lost with it. If both copies are
+ * damaged, mvcc_dictionary_get() joins their intact parts in `scratch`.
  *
  *   key    "dictionary" | id 4, big endian | number of the copy 1
  *   value  CRC-32C of id and dictionary 4 | dictionary, or nothing for "none"
@@ -61,9 +62,10 @@ struct mvcc_dictionaries {
 };
 int mvcc_dictionaries_read(MDB_txn *txn, MDB_dbi state,
                            struct mvcc_dictionaries *ret);
-/* Returns an intact copy, borrowed from the transaction. ERR_CORRUPT. */
+/* Returns an intact copy, borrowed from the transaction, or joined in `scratch`
+ * from the parts of two damaged ones. ERR_CORRUPT. */
 int mvcc_dictionary_get(MDB_txn *txn, MDB_dbi state, uint32_t id,
-                        struct slice *ret_dictionary);
+                        struct buf *scratch, struct slice *ret_dictionary);
 /* Verifies all copies. ERR_CORRUPT. */
 int mvcc_dictionaries_check(MDB_txn *txn, MDB_dbi state);
 /* Stores a dictionary as the newest, and writes its id into it. An empty one

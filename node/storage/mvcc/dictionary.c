@@ -50,14 +50,45 @@ static int mvcc_dictionary_get_copy(MDB_txn *txn, MDB_dbi state, uint32_t id,
     return 0;
 }
 
+/* The copies are usually adjacent in the file, so one damaged region can hit
+ * the end of one and the start of the other. */
+static int mvcc_dictionary_join(MDB_txn *txn, MDB_dbi state, uint32_t id,
+                                struct buf *row, struct slice *ret_dictionary)
+{
+    enum { PARTS = 8 };
+    MDB_val v[COPIES];
+    for (int copy = 0; copy < COPIES; copy++) {
+        uint8_t key[KEY_SIZE];
+        MDB_val k = mvcc_dictionary_key(id, copy, key);
+        if (mdb_get(txn, state, &k, &v[copy]) != 0 ||
+            v[copy].mv_size != v[0].mv_size || v[0].mv_size < CRC_SIZE ||
+            v[0].mv_size > CRC_SIZE + MVCC_DICTIONARY_SIZE_MAX) {
+            return ERR_CORRUPT;
+        }
+    }
+    for (size_t i = COPIES; i < COPIES * PARTS; i++) {
+        size_t cut = v[0].mv_size * (i / COPIES) / PARTS;
+        row->size = 0;
+        buf_append(row, v[i % COPIES].mv_data, cut);
+        buf_append_slice(row, slice_from(kvdb_slice(v[(i + 1) % COPIES]), cut));
+        struct slice joined = slice_from(buf_slice(row), CRC_SIZE);
+        if (get_le32(row->data) == mvcc_dictionary_crc(id, joined)) {
+            *ret_dictionary = joined;
+            return 0;
+        }
+    }
+    return ERR_CORRUPT;
+}
+
 int mvcc_dictionary_get(MDB_txn *txn, MDB_dbi state, uint32_t id,
-                        struct slice *ret_dictionary)
+                        struct buf *scratch, struct slice *ret_dictionary)
 {
     int err = ERR_CORRUPT;
     for (int copy = 0; err && copy < COPIES; copy++) {
         err = mvcc_dictionary_get_copy(txn, state, id, copy, ret_dictionary);
     }
-    return err;
+    return err ? mvcc_dictionary_join(txn, state, id, scratch, ret_dictionary)
+               : 0;
 }
 
 /* Calls `visit` for the key of each row, until it fails. */

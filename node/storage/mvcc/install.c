@@ -367,6 +367,9 @@ static int install_run(struct kvdb_job *job, MDB_txn *txn)
 {
     struct install *in = container_of(job, struct install, job);
     int err = keep_pace(in, txn);
+    if (err == 0 && in->options.spares_log) {
+        err = kvdb_check_room(in->db, 0);
+    }
     if (err != 0) {
         return err;
     }

@@ -62,8 +62,8 @@ struct mvcc_config {
      */
     uint64_t flush_bytes;
     /* For a repair: the pending index is not rebuilt, which can fail if one of
-     * its records is damaged. Nothing may be written, and reads of keys may
-     * miss recent changes. */
+     * its records is damaged, and no compaction is resumed. Nothing may be
+     * written, and reads of keys may miss recent changes. */
     bool only_snapshots;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
@@ -343,6 +343,8 @@ struct mvcc_install {
     bool (*is_member)(const void *ctx, uint64_t member_id);
     const void *ctx;
     bool is_unpacked; /* see struct kvdb_config */
+    bool spares_log;  /* ERR_NO_SPACE rather than take the space that the log
+                         needs */
 };
 /* Creates a store file at `db_path`, which must not exist yet, from an etcd
  * snapshot. Runs on the calling thread, in bounded memory. Holes are punched

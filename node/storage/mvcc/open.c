@@ -89,7 +89,7 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
         mvcc_open_release(m);
         return err;
     }
-    if (scheduled > m->compacted_revision) {
+    if (scheduled > m->compacted_revision && !m->only_snapshots) {
         mvcc_compact_resume(m, scheduled);
     }
     if (!m->knows_keys && !m->only_snapshots) {

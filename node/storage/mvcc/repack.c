@@ -197,10 +197,6 @@ static int mvcc_repack_run(struct kvdb_job *job, MDB_txn *txn)
               : r->phase == REPACK_BEGIN   ? mvcc_repack_begin(r, txn)
               : r->phase == REPACK_RECORDS ? mvcc_repack_records(r, txn)
                                            : mvcc_repack_index(r, txn);
-    if (err == ERR_CORRUPT) {
-        r->err = err;
-        err = ERR_CANCELED;
-    }
     m->compression.is_replacing = err == ERR_AGAIN;
     return err;
 }
@@ -263,13 +259,14 @@ void mvcc_defragment(struct mvcc *m, void (*done)(void *ctx, int err),
                      void *ctx)
 {
     struct mvcc_repack *r = mem_alloc(sizeof *r);
-    *r = (struct mvcc_repack){
-        .job = {.run = mvcc_repack_run, .done = mvcc_repack_done},
-        .m = m,
-        .done = done,
-        .ctx = ctx,
-        .compact_revision = m->compact_revision,
-        .position = BUF_INIT(KVDB_KEY_SIZE_MAX)};
+    *r = (struct mvcc_repack){.job = {.run = mvcc_repack_run,
+                                      .done = mvcc_repack_done,
+                                      .is_optional = true},
+                              .m = m,
+                              .done = done,
+                              .ctx = ctx,
+                              .compact_revision = m->compact_revision,
+                              .position = BUF_INIT(KVDB_KEY_SIZE_MAX)};
     list_append(&m->repacks, &r->link);
     kvdb_rewrite_begin(m->db);
     mvcc_repack_resume(m);

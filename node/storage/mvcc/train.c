@@ -221,18 +221,21 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
         all.newest - all.oldest + 1 >= MVCC_DICTIONARIES_MAX) {
         return 0;
     }
-    if (all.newest) {
-        mvcc_dictionary_get(txn, t->state, all.newest,
-                            &newest); /* damage is reported */
+    struct buf scratch = BUF_INIT(SIZE_MAX);
+    int err = 0;
+    if (all.newest) { /* Damage is reported by kvdb_damage(). */
+        mvcc_dictionary_get(txn, t->state, all.newest, &scratch, &newest);
     }
     if (c->interval_bytes == 0 && newest.size) {
         c->interval_bytes = INTERVAL_BYTES_RESTART;
-        return 0;
+    } else {
+        bool is_better;
+        c->interval_bytes =
+            MIN(INTERVAL_STEP * c->untrained_bytes, INTERVAL_BYTES_MAX);
+        err = mvcc_train_and_store(txn, t, c, delta, newest, &is_better);
     }
-    c->interval_bytes =
-        MIN(INTERVAL_STEP * c->untrained_bytes, INTERVAL_BYTES_MAX);
-    bool is_better;
-    return mvcc_train_and_store(txn, t, c, delta, newest, &is_better);
+    buf_release(&scratch);
+    return err;
 }
 
 int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,

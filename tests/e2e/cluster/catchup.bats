@@ -174,7 +174,8 @@ sent_at_least() { # member count
     node_alive 3
     mapfile -t at < <(sendings "$lead")
     [ $((at[4] - at[3])) -ge 800 ]
-    mount -o remount,size=200m "$room"
+    # The snapshot has about 25 MB, so there is no room for a second copy.
+    mount -o remount,size=40m "$room"
     wait_for 60 node_healthy 3
     is 150 "$(ctl_on 3 get /last --print-value-only)"
     wait_for 15 same_hash "$lead" 3

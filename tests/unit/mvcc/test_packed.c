@@ -609,15 +609,16 @@ static void new_kind_of_values_gets_a_dictionary(void **state)
 }
 
 /* Changes a byte of the first intact copy of the dictionary. */
-static void damage_dictionary(struct fixture *f)
+static void damage_dictionary(struct fixture *f, size_t percent)
 {
+    struct buf unused = BUF_INIT(SIZE_MAX);
     struct slice dictionary;
     uint64_t offset;
     assert_int_equal(mvcc_dictionary_get(kvdb_reader(f->db), f->m->tables.state,
-                                         1, &dictionary),
+                                         1, &unused, &dictionary),
                      0);
-    assert_true(
-        kvdb_find_place(dictionary.data + dictionary.size / 2, &offset));
+    assert_true(kvdb_find_place(
+        dictionary.data + dictionary.size * percent / 100, &offset));
     int fd = open(FIXTURE_PATH, O_RDWR | O_CLOEXEC);
     assert_int_equal(pwrite(fd, "\xff", 1, (off_t)offset), 1);
     close(fd);
@@ -632,13 +633,13 @@ static void damaged_dictionary_gives_no_wrong_bytes(void **state)
     int err = 1;
     fixture_new(&f);
     put_texts(&f, 0, KEYS);
-    damage_dictionary(&f);
+    damage_dictionary(&f, 50);
     assert_null(kvdb_damage());
     assert_int_equal(scrub(&f), ERR_CORRUPT);
     assert_non_null(strstr(kvdb_damage()->what, "dictionary"));
     assert_int_equal(mvcc_get(f.m, key_of(5), &kv), 0);
     assert_true(slice_eq(kv.value, text_of(5, 1000)));
-    damage_dictionary(&f);
+    damage_dictionary(&f, 50);
     assert_int_equal(mvcc_get(f.m, key_of(5), &kv), ERR_CORRUPT);
     mvcc_defragment(f.m, fixture_flushed, &err);
     kvdb_drain(f.db);
@@ -646,6 +647,15 @@ static void damaged_dictionary_gives_no_wrong_bytes(void **state)
     put_texts(&f, 5, 1);
     assert_int_equal(mvcc_get(f.m, key_of(5), &kv), 0);
     assert_int_equal(f.fatal_err, 0);
+    fixture_close(&f);
+
+    /* The copies are joined if they are damaged in different places. */
+    fixture_new(&f);
+    put_texts(&f, 0, KEYS);
+    damage_dictionary(&f, 90);
+    damage_dictionary(&f, 10);
+    assert_int_equal(mvcc_get(f.m, key_of(5), &kv), 0);
+    assert_true(slice_eq(kv.value, text_of(5, 1000)));
     fixture_close(&f);
 }
 
