@@ -25,12 +25,21 @@ static const struct pflag repair_flags[] = {
 struct repaired {
     int err;
     uint64_t lost;
+    bool has_peers;
     char why[1024];
 };
 
 static void print_lost(void *ctx, const struct restore_lost *l)
 {
     struct buf key = BUF_INIT(SIZE_MAX);
+    if (l->is_uncertain) {
+        text_quote(&key, l->key);
+        printf("uncertain: a recent conditional write to %s may have a "
+               "different result\n",
+               buf_text(&key));
+        buf_release(&key);
+        return;
+    }
     ++*(uint64_t *)ctx;
     if (l->revision) {
         printf("lost: revision %" PRId64, l->revision);
@@ -55,7 +64,7 @@ static void print_lost(void *ctx, const struct restore_lost *l)
 static void store_repair_copy(const char *directory, void *result)
 {
     struct repaired *r = result;
-    r->err = restore_repair(directory, print_lost, &r->lost);
+    r->err = restore_repair(directory, print_lost, &r->lost, &r->has_peers);
     snprintf(r->why, sizeof r->why, "%s", r->err ? restore_error_text() : "");
 }
 
@@ -125,12 +134,18 @@ static void run_repair(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_ERROR, "%s: %s", to, strerror(errno));
     }
     scratch_remove(copy);
-    printf("%" PRIu64 " record%s lost; %s has the others. Start the member on "
-           "it.\n",
-           r.lost, r.lost == 1 ? " is" : "s are", to);
-    if (r.lost) {
-        puts("Its revisions have been bumped, so that clients will read all "
-             "keys again.");
+    printf("%" PRIu64 " record%s lost; %s has the others.%s\n", r.lost,
+           r.lost == 1 ? " is" : "s are", to,
+           r.has_peers ? "" : " Start the member on it.");
+    if (r.has_peers) {
+        puts("The cluster has other members. If one of them has an intact "
+             "store, start this member on its original directory, and nothing "
+             "is lost.\n"
+             "Otherwise, stop all members, start this one once on the new "
+             "directory with --force-new-cluster, and then start the others.");
+    } else if (r.lost) {
+        puts("The start bumps its revision, so that clients will read all keys "
+             "again.");
     }
     buf_release(&why);
 }

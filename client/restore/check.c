@@ -67,7 +67,7 @@ static int restore_check_on_snapshot(void *ctx, uint64_t index, uint64_t term,
     return 0;
 }
 
-static void on_fatal(void *ctx, int err, const char *text)
+void restore_on_log_failure(void *ctx, int err, const char *text)
 {
     restore_fail(err, "%s", text);
 }
@@ -75,8 +75,10 @@ static void on_fatal(void *ctx, int err, const char *text)
 static int restore_check_read_log(const char *dir, struct log_summary *seen,
                                   struct restore_check *ret)
 {
-    const struct wal_config config = {
-        .dir = dir, .no_fsync = true, .no_thread = true, .fatal = on_fatal};
+    const struct wal_config config = {.dir = dir,
+                                      .no_fsync = true,
+                                      .no_thread = true,
+                                      .fatal = restore_on_log_failure};
     const struct wal_replay replay = {restore_check_on_entry,
                                       restore_check_on_hard_state,
                                       restore_check_on_snapshot, seen};

@@ -58,7 +58,29 @@ bool restore_is_store(const char *path);
 /* Copies the last committed state of a store, whose member may be running. */
 int restore_copy_store(const char *from, const char *to);
 
+/* ---- repair_tail.c ---- */
+struct restore_tail {
+    void (*report)(void *ctx, const struct restore_lost *);
+    void *ctx;
+    struct slice *lost; /* The caller owns the keys, and frees the array. */
+    size_t lost_count, lost_capacity;
+    const struct restore_check *check;
+    bool has_diverged; /* An entry so far may have a different result now. */
+    bool adds_member;
+};
+/* Notes a key whose current value is lost; empty: the key is unknown. */
+void restore_tail_add_loss(struct restore_tail *t, struct slice key);
+/* Reports the keys whose last writes are uncertain. Errors of wal_open(). */
+int restore_tail_read(struct restore_tail *t, const char *copy,
+                      const struct restore_check *check);
+
+/* ---- repair_history.c ---- */
+/* Keeps the next start from continuing the member's history. */
+int restore_end_history(const char *copy, int64_t revision, bool has_peers);
+
 /* ---- check.c ---- */
+/* For wal_config.fatal: sets restore_error_text(). */
+void restore_on_log_failure(void *ctx, int err, const char *text);
 /* Opens a snapshot of the store, which must be closed before it. NULL: the
  * store is damaged. */
 struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);

@@ -1,6 +1,10 @@
 /*
  * Repairs a damaged store: all records with a right checksum are copied through
  * a snapshot to a new store, which builds a new index.
+ *
+ * The log stays as it is, and the next start applies the rest of it. If records
+ * were lost, that start also ends the member's history: it is either replaced,
+ * or continues alone as after a forced recovery.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +18,6 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/pace.h"
-#include "base/revision_clock.h"
 #include "internal.h"
 #include "kvdb/kvdb.h"
 #include "mvcc/mvcc.h"
@@ -31,7 +34,6 @@ struct losses {
     struct loss *list;
     size_t count, capacity;
     bool is_complete; /* set before the records are read a second time */
-    uint64_t index, term;
     int64_t revision;
 };
 
@@ -105,8 +107,6 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     if (snapshot) {
         err = restore_repair_write_snapshot(snapshot, snapshot_path, losses);
         losses->revision = mvcc_revision(s.mvcc);
-        losses->index = mvcc_snapshot_index(snapshot);
-        losses->term = mvcc_snapshot_term(snapshot);
     } else {
         err = restore_fail(ERR_CORRUPT, "cannot read the store: %s",
                            err_text(ERR_CORRUPT));
@@ -142,8 +142,14 @@ static bool note_outdated_key(void *ctx, const struct mvcc_kv *fresh)
 {
     struct comparison *c = ctx;
     struct mvcc_stat last;
-    if (mvcc_change_at(c->old, fresh->key, mvcc_revision(c->old), &last) == 0 &&
-        last.mod_revision > fresh->mod_revision) {
+    int err = mvcc_change_at(c->old, fresh->key, mvcc_revision(c->old), &last);
+    if (err == ERR_KEY_NOT_FOUND) {
+        /* A compaction may have removed the key's deletion, but skipped the
+         * damaged block with its value. */
+        last.mod_revision = mvcc_compact_revision(c->old);
+        err = 0;
+    }
+    if (err == 0 && last.mod_revision > fresh->mod_revision) {
         add_loss(c->losses, (struct loss){last.mod_revision,
                                           bytes_copy(fresh->key), true});
     }
@@ -176,8 +182,7 @@ static int compare_losses(const void *a, const void *b)
 }
 
 static void report_loss(struct mvcc *m, const struct loss *l,
-                        void (*lost)(void *ctx, const struct restore_lost *),
-                        void *ctx)
+                        struct restore_tail *tail)
 {
     struct mvcc_kv kv;
     struct restore_lost one = {.revision = l->revision};
@@ -185,21 +190,17 @@ static void report_loss(struct mvcc *m, const struct loss *l,
         one.key = bytes_slice(l->key);
         one.now = mvcc_get(m, one.key, &kv) == 0 ? kv.mod_revision : 0;
     }
-    lost(ctx, &one);
+    tail->report(tail->ctx, &one);
+    if (one.now <= one.revision) {
+        restore_tail_add_loss(tail, one.key);
+    }
 }
 
-static int report_losses(const char *old_path, const char *fresh_path,
-                         struct losses *losses,
-                         void (*lost)(void *ctx, const struct restore_lost *),
-                         void *ctx)
+static void report_losses(const char *old_path, struct mvcc *fresh,
+                          struct losses *losses, struct restore_tail *tail)
 {
-    struct restore_store s;
-    int err = losses->count ? restore_store_open(fresh_path, false, &s) : 0;
-    if (err || losses->count == 0) {
-        return err;
-    }
     size_t record_count = losses->count;
-    name_lost_keys(old_path, s.mvcc, losses);
+    name_lost_keys(old_path, fresh, losses);
     qsort(losses->list, losses->count, sizeof *losses->list, compare_losses);
     /* The last revision that the index has named. Hidden records have revision
      * 0, and are only reported if it has named none. */
@@ -208,11 +209,9 @@ static int report_losses(const char *old_path, const char *fresh_path,
         const struct loss *l = &losses->list[i];
         named = l->is_from_index ? l->revision : named;
         if (l->is_from_index || l->revision != named) {
-            report_loss(s.mvcc, l, lost, ctx);
+            report_loss(fresh, l, tail);
         }
     }
-    restore_store_close(&s);
-    return 0;
 }
 
 /* ---- the new store ---- */
@@ -230,24 +229,30 @@ static int sync_all(const char *directory)
     return err;
 }
 
-/* Clients may have seen the lost records. If there are any, the revision is
- * raised and the history compacted, which cancels all watches, so that clients
- * read the keys again. */
-static int make_repaired_store(const char *snapshot, const char *fresh,
-                               const struct losses *losses)
+static int make_repaired_store(const char *snapshot, const char *fresh)
 {
-    struct mvcc_restore restore = {.index = losses->index,
-                                   .term = losses->term,
-                                   .bump_revision =
-                                       revision_clock_skip(losses->revision)};
     uint64_t index, term;
-    struct mvcc_restored restored;
-    int err = losses->count
-                  ? mvcc_restore(snapshot, fresh, &restore, &restored)
-                  : mvcc_install(snapshot, fresh, NULL, &index, &term);
+    int err = mvcc_install(snapshot, fresh, NULL, &index, &term);
     return err ? restore_fail(err, "cannot create the new store: %s",
                               err_text(err))
                : 0;
+}
+
+/* The log's entries must get their original revisions, even if the last records
+ * are lost. The old revisions have gaps, so they are compacted. */
+static int restore_repair_settle(const char *old_path, const char *fresh_path,
+                                 struct losses *losses,
+                                 struct restore_tail *tail)
+{
+    struct restore_store s;
+    int err = restore_store_open(fresh_path, false, &s);
+    if (err == 0) {
+        report_losses(old_path, s.mvcc, losses, tail);
+        mvcc_raise_revision(s.mvcc, losses->revision - mvcc_revision(s.mvcc));
+        kvdb_drain(s.db);
+        restore_store_close(&s);
+    }
+    return err;
 }
 
 static int restore_repair_replace(const char *fresh, const char *store)
@@ -265,8 +270,9 @@ static int restore_repair_replace(const char *fresh, const char *store)
 
 int restore_repair(const char *copy,
                    void (*lost)(void *ctx, const struct restore_lost *),
-                   void *ctx)
+                   void *ctx, bool *ret_has_peers)
 {
+    struct restore_tail tail = {.report = lost, .ctx = ctx};
     struct losses losses = {0};
     struct restore_check check;
     char *store = mem_printf("%s/member/store.mdb", copy);
@@ -276,12 +282,21 @@ int restore_repair(const char *copy,
         access(store, F_OK) == 0
             ? restore_repair_read_old(store, snapshot, &losses)
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
-    err = err ? err : make_repaired_store(snapshot, fresh, &losses);
+    err = err ? err : make_repaired_store(snapshot, fresh);
     unlink(snapshot);
-    err = err ? err : report_losses(store, fresh, &losses, lost, ctx);
+    if (err == 0 && losses.count) {
+        err = restore_repair_settle(store, fresh, &losses, &tail);
+    }
     err = err ? err : restore_repair_replace(fresh, store);
     err = err ? err : restore_check(copy, &check);
+    if (err == 0 && losses.count) {
+        err = restore_tail_read(&tail, copy, &check);
+        *ret_has_peers = check.member_count > 1 || tail.adds_member;
+        err = err ? err
+                  : restore_end_history(copy, check.revision, *ret_has_peers);
+    }
     err = err ? err : sync_all(copy);
+    free(tail.lost);
     for (size_t i = 0; i < losses.count; i++) {
         if (losses.list[i].key) {
             bytes_unref(losses.list[i].key);

@@ -197,13 +197,17 @@ struct restore_lost {
     int64_t revision; /* revision of the damaged record */
     struct slice key; /* its key, which may be damaged, too; empty: unknown */
     int64_t now;      /* revision of the key in the new store; 0: none */
+    /* No record is lost, but the log has a transaction on this key, or on the
+     * range that begins with it, which may now take its other branch. */
+    bool is_uncertain;
 };
 /* Replaces the damaged store in a copied data directory by a new one with all
  * intact records, and calls `lost` for the others. The index is built anew, so
  * this also helps if no record is damaged. Damaged pages may crash the process.
+ * *ret_has_peers is set if records are lost: the cluster has other members.
  * ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO, ERR_NO_SPACE. */
 int restore_repair(const char *copy,
                    void (*lost)(void *ctx, const struct restore_lost *),
-                   void *ctx);
+                   void *ctx, bool *ret_has_peers);
 
 #endif

@@ -20,7 +20,8 @@
 
 enum lifecycle_phase {
     LIFECYCLE_NORMAL, /* nothing is under way */
-    /* The log lacks entries that this member has acknowledged. */
+    /* The log or the repaired store lacks writes that this member has
+       acknowledged. */
     LIFECYCLE_OUTDATED,
     /* A request to replace the member was sent, and may have succeeded. */
     LIFECYCLE_REQUESTED,

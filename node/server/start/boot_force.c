@@ -214,6 +214,10 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
             "start another member with --force-new-cluster, or restore from a "
             "snapshot");
     }
+    /* `store repair` leaves one of these phases if it has lost records. */
+    bool may_lack_writes = n->state.phase == LIFECYCLE_FORCING ||
+                           n->state.phase == LIFECYCLE_OUTDATED ||
+                           n->state.phase == LIFECYCLE_REQUESTED;
     int err = boot_force_begin_history(n, ms);
     for (uint64_t i = changed; err == 0 && i < log->count; i++) {
         const struct raft_entry *e = &log->entries[i];
@@ -235,7 +239,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     }
     if (err == 0 && ms->count > 1) {
         err = boot_force_remove_others(n, log, ms);
-    } else if (err == 0 && has_lost_entries) {
+    } else if (err == 0 && (has_lost_entries || may_lack_writes)) {
         char by[24];
         snprintf(by, sizeof by, "%lld", boot_force_skip(n, log));
         err = boot_force_set(n, log, self, MEMBER_CHANGE_RAISE, by);

@@ -6,8 +6,7 @@
  *
  * Dictionaries are rows of KVDB_STATE, and never change. A frame names its
  * dictionary by id; new values use the one with the highest. Each is stored
- * twice, because all its records would be lost with it. If both copies are
- * damaged, mvcc_dictionary_get() joins their intact parts in `scratch`.
+ * twice, because all its records would be lost with it.
  *
  *   key    "dictionary" | id 4, big endian | number of the copy 1
  *   value  CRC-32C of id and dictionary 4 | dictionary, or nothing for "none"

@@ -114,19 +114,20 @@ sums() {
 lost: revision 4 of the key \"twice\"; it reverts to its value at revision 3
 lost: revision 5 of the key \"third\"; its current value is intact
 3 records are lost; $DIR/new has the others. Start the member on it.
-Its revisions have been bumped, so that clients will read all keys again." "$output"
+The start bumps its revision, so that clients will read all keys again." "$output"
     is "$sums" "$(sums "$DIR/1.data")"
     run -128 "$COFRECTL" store repair "$DIR/1.data" --to "$DIR/new"
     has "$output" "already exists"
     run -0 "$COFRECTL" store check "$DIR/new"
-    revision=$(sed -n 's/.*revision \([0-9]*\), 3 keys.*/\1/p' <<<"$output")
-    [ "$revision" -gt 1000000000 ]
+    has "$output" "revision 7, 3 keys"
     mv "$DIR/1.data" "$DIR/old"
     mv "$DIR/new" "$DIR/1.data"
     cluster_start
     is "third now twice older" "$(ctl get t --prefix | xargs)"
     is "$(printf 'ä\n1')" "$(ctl get whole --print-value-only)"
     is ann "$(ctl user list)"
+    revision=$(ctl get gone -w json | jq .header.revision)
+    [ "$revision" -gt 1000000000 ]
     ctl put gone 8
     is $((revision + 1)) "$(ctl get gone -w json | jq .header.revision)"
 }
@@ -190,7 +191,7 @@ with open(sys.argv[1], "r+b") as f:
 END
     run -0 "$COFRECTL" store repair "$DIR/1.data"
     has "$output" '"key-999"; the key no longer exists'
-    has "$output" "Its revisions have been bumped"
+    has "$output" "The start bumps its revision"
     cp -R "$DIR/1.data" "$DIR/damaged"
     cluster_start --store-scrub-period 0
     run ! ctl snapshot save "$DIR/saved.db"

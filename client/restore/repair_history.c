@@ -1,0 +1,60 @@
+/* Records in the state file that a repair has changed the member's data. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "base/err.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "internal.h"
+#include "lifecycle/lifecycle.h"
+
+/* In these phases, a start with the operator's usual flags serves nothing from
+ * this store. */
+static bool restore_is_leaving(const struct lifecycle *s)
+{
+    return s->phase == LIFECYCLE_OUTDATED || s->phase == LIFECYCLE_REQUESTED ||
+           s->phase == LIFECYCLE_ADDED || s->phase == LIFECYCLE_ABANDONED ||
+           s->phase == LIFECYCLE_REMOVED;
+}
+
+/* Peers may still have the lost records, so a member that has any continues
+ * alone only if the operator forces it. Returns an errno. */
+static int restore_change_phase(struct lifecycle *s, int64_t revision,
+                                bool has_peers)
+{
+    if (restore_is_leaving(s)) {
+        return 0;
+    }
+    if (has_peers) {
+        s->phase = LIFECYCLE_OUTDATED;
+        return 0;
+    }
+    s->phase = LIFECYCLE_FORCING;
+    s->history =
+        (struct history){.parent = s->history.id, .parting_revision = revision};
+    return getrandom(&s->history.id, sizeof s->history.id, 0) < 0 ? errno : 0;
+}
+
+int restore_end_history(const char *copy, int64_t revision, bool has_peers)
+{
+    struct lifecycle state = {0};
+    struct buf json = BUF_INIT(1 << 20);
+    char *path = mem_printf("%s/member/" LIFECYCLE_FILE, copy);
+    int number = file_read(path, &json);
+    int err = number ? 0 : lifecycle_decode(buf_slice(&json), &state);
+    if (err == 0 && (number == 0 || number == ENOENT)) {
+        number = restore_change_phase(&state, revision, has_peers);
+        json.size = 0;
+        lifecycle_encode(&state, &json);
+        number = number ? number : file_put(path, buf_slice(&json));
+    }
+    if (err || number) {
+        err = restore_fail(err ? err : ERR_IO, "%s: %s", path,
+                           err ? err_text(err) : strerror(number));
+    }
+    buf_release(&json);
+    free(path);
+    return err;
+}

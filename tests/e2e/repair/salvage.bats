@@ -1,0 +1,109 @@
+#!/usr/bin/env bats
+# A damaged value, followed by a compaction, a crash, `store repair` or a return to the cluster.
+load ../helper
+load ../branches
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+damage() { # MEMBER
+    grep -qa q7Zp0xKw93 "$DIR/$1.data/member/store.mdb"
+    LC_ALL=C sed -i 's/q7Zp0xKw93/#7Zp0xKw93/g' "$DIR/$1.data/member/store.mdb"
+}
+
+repair() { # MEMBER
+    "$COFRECTL" store repair "$DIR/$1.data" >"$DIR/report"
+    rm -r "$DIR/$1.data"
+    mv "$DIR/$1.data.repaired" "$DIR/$1.data"
+}
+
+# After a restore, the log cannot rebuild the store.
+start_restored() { # COUNT
+    local i
+    cluster_init "$1" --initial-cluster-state auto
+    cluster_start
+    ctl put other 1
+    ctl put victim q7Zp0xKw93
+    wait_for 30 has_value 1 victim q7Zp0xKw93
+    ctl_on 1 snapshot save "$DIR/saved.db"
+    for i in $(members); do
+        node_kill "$i"
+        rm -r "$DIR/$i.data"
+        "$COFRECTL" snapshot restore "$DIR/saved.db" --name "m$i" --data-dir "$DIR/$i.data" \
+            --initial-cluster "$(<"$DIR/initial")" --initial-advertise-peer-urls "$(peer_url "$i")"
+    done
+    cluster_start
+}
+
+put_if() { # COMPARISON KEY VALUE
+    has "$(printf '%s\n\nput %s %s\n\n\n' "$@" | ctl txn)" SUCCESS
+}
+
+@test "a repair after a crash keeps the updates in the log, and begins a new history" {
+    local i before
+    start_restored 1
+    await_history_id
+    before=$(history_of 1)
+    ctl put counter 4
+    for i in {5..9}; do put_if "mod(\"counter\") = \"$((i - 1))\"" counter "$i"; done
+    put_if 'version("victim") = "1"' dependent yes
+    node_kill 1
+    damage 1
+    repair 1
+    run ! grep counter "$DIR/report"
+    cluster_start
+    has_value 1 counter 9
+    # The transaction is intact if it was flushed before the crash.
+    has_value 1 dependent yes || grep '^uncertain: .*"dependent"' "$DIR/report"
+    [ "$(history_of 1)" != "$before" ]
+    run -1 ctl get counter --rev 9
+    has "$output" compacted
+}
+
+@test "a repaired member that returns to its cluster gets the cluster's data" {
+    start_restored 3
+    node_stop 3
+    damage 3
+    repair 3
+    grep -q "has other members" "$DIR/report"
+    node_start 3
+    wait_for 60 ctl_on 3 get other
+    has_value 3 victim q7Zp0xKw93
+}
+
+@test "a cluster whose stores are all damaged continues from one repaired member" {
+    local i
+    start_restored 3
+    for i in 1 2 3; do node_stop "$i" && damage "$i"; done
+    repair 3
+    node_start 3 --force-new-cluster
+    wait_for 30 ctl_on 3 put after 1
+    for i in 1 2; do
+        node_start "$i"
+        wait_for 60 node_dead "$i"
+        node_start "$i"
+        wait_for 60 has_value "$i" after 1
+        has_value "$i" other 1
+    done
+}
+
+@test "a compaction passes a damaged value, and a repair then saves the other keys" {
+    start_restored 1
+    ctl put other 2
+    ctl put other 3
+    node_stop 1
+    damage 1
+    cluster_start
+    wait_for 30 grep -q "no automatic repair" "$DIR/1.log"
+    ctl compaction 5 --physical
+    node_stop 1
+    cluster_start
+    ctl put later 1
+    node_stop 1
+    repair 1
+    is 1 "$(grep -c '^lost: ' "$DIR/report")"
+    cluster_start
+    is "later 1 other 3" "$(ctl get '' --prefix | xargs)"
+}
