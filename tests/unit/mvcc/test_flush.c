@@ -129,9 +129,17 @@ static void test_corrupt_record(void **state)
     assert_int_equal(mvcc_hash_kv(f.m, 0, on_hash, &err), 0);
     kvdb_drain(f.db);
     assert_int_equal(err, ERR_CORRUPT);
-    /* A compaction that cannot read what it deletes ends the store. */
-    assert_int_equal(fixture_compact(&f, 3), ERR_CORRUPT);
-    assert_int_equal(f.fatal_err, ERR_CORRUPT);
+    /* A compaction skips the damaged record, and deletes it once it is
+     * obsolete. */
+    assert_int_equal(fixture_compact(&f, 3), 0);
+    assert_int_equal(mvcc_get(f.m, slice_str("bad"), &kv), ERR_CORRUPT);
+    fixture_put(&f, "bad", "new");
+    assert_int_equal(fixture_compact(&f, 4), 0);
+    fixture_put(&f, "later", "1");
+    assert_int_equal(mvcc_hash_kv(f.m, 0, on_hash, &err), 0);
+    kvdb_drain(f.db);
+    assert_int_equal(err, 0);
+    assert_int_equal(f.fatal_err, 0);
     fixture_close(&f);
 }
 

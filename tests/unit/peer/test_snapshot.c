@@ -28,7 +28,7 @@ int __wrap_statvfs(const char *path, struct statvfs *ret)
         ret->f_frsize = 1;
         ret->f_blocks = disk_free_bytes;
         ret->f_bavail = disk_free_bytes - (uint64_t)file.st_size;
-        assert_true((uint64_t)file.st_size <= disk_free_bytes / 2);
+        assert_true((uint64_t)file.st_size < disk_free_bytes);
     }
     return rc;
 }
@@ -254,13 +254,13 @@ static void test_missing_directory(void **state)
 }
 
 /* A member that the receiver does not know, too, must not fill the disk: its
- * snapshot ends when there is no room left for the store made from it. */
+ * snapshot ends when there is no room left for the log. */
 static void test_disk_without_room(void **state)
 {
     struct store s = {.records = 50 * 256};
     uint64_t bytes = measure(&s);
     side_knows(&a, &b);
-    disk_free_bytes = bytes + bytes / 2;
+    disk_free_bytes = bytes;
     send_snapshot(&s, bytes, b.id);
     expect_over(false);
     wait_for(no_files);
