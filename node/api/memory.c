@@ -89,11 +89,18 @@ static uint64_t api_memory_of_next_entry(struct api *a)
 
 /* Another member has admitted the entry, or a lease has expired, without regard
  * to the responses here. If the promise exceeds the free memory, the
- * connections that hold them are closed within about a second. */
+ * connections that hold them are closed within about a second. The entry also
+ * waits for the flush of earlier ones, which were admitted against the same
+ * free memory. */
 bool api_can_apply(struct api *a)
 {
     const struct unread *u = a->config.unread;
-    bool is_at_risk = u && u->max && unread_total(u) > u->max && *a->mvcc;
+    if (u == NULL || u->max == 0 || *a->mvcc == NULL) {
+        return true;
+    }
+    bool must_flush =
+        u->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)u->max;
+    bool is_at_risk = must_flush || unread_total(u) > u->max;
     if (!is_at_risk && a->writes.next.index == 0) {
         return true;
     }
@@ -101,5 +108,6 @@ bool api_can_apply(struct api *a)
     a->writes.next.index = is_at_risk ? a->writes.next.index : 0;
     api_memory_promise(a, 0);
     return a->writes.next.memory <= UNREAD_LARGE_BYTES ||
-           !unread_is_critical(u);
+           (!unread_is_critical(u) &&
+            (!must_flush || unread_free_bytes(u, u->max) >= u->max));
 }

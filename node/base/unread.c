@@ -155,11 +155,13 @@ bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
      * in the log and the delta, and for the entries of other members. */
     static const int margins[][2] = {
         [UNREAD_SMALL_REQUEST] = {1, 0},
-        [UNREAD_LARGE_REQUEST] = {16, 1},
+        [UNREAD_LARGE_REQUEST] = {12, 1},
         [UNREAD_LASTING] = {2, 2},
     };
     /* A use below this fraction of `max` is not the cause of a shortage. */
     enum { MINOR_DIVISOR = 8 };
+    /* The log and a flush do not shrink with the memory. */
+    enum { WRITE_PATH_BYTES_MIN = 64 << 20 };
     if (!is_in_budget && unread_is_strict(u)) {
         return false;
     }
@@ -167,6 +169,10 @@ bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
         return true;
     }
     int64_t margin = u->max / 4 * margins[use][is_in_budget];
+    if (use == UNREAD_LARGE_REQUEST && !is_in_budget &&
+        margin < WRITE_PATH_BYTES_MIN) {
+        margin = unread_min(WRITE_PATH_BYTES_MIN, 4 * u->max);
+    }
     int64_t left = unread_measure(u, margin + u->max);
     /* Stalled readers give up their memory before this has to fail. */
     if (left < margin + u->max) {

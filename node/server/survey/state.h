@@ -32,6 +32,9 @@ struct survey_peer {
     Pbf__Report *report;            /* NULL: none on this connection */
     struct peer_exchange *exchange; /* NULL: no request is under way */
     enum survey_program probe;      /* the program that would serve it */
+    /* From its last report, and kept while the member is down, because it will
+     * have to apply the same entries; 0: unknown. */
+    uint64_t entry_memory_bytes;
     uint64_t asked_ms;
     /* node_survey.refresh at the beginning of the last request, and of the last
      * one that has ended. */

@@ -49,6 +49,18 @@ static void survey_set_report(struct survey_peer *p, Pbf__Report *report)
 
 static void survey_send(struct survey_peer *p, enum survey_program probe);
 
+/* Older versions do not report it, and need more memory for the events of a
+ * write. They rely on the admitting member to keep writes small. */
+static uint64_t survey_entry_memory_of(const struct node *n,
+                                       const Pbf__Report *r)
+{
+    uint64_t eighth = (uint64_t)n->unread.max,
+             set = n->config->max_write_work_bytes;
+    return r->entry_memory_bytes ? r->entry_memory_bytes
+           : set > eighth        ? set
+                                 : eighth;
+}
+
 static void survey_on_answer(void *ctx, int err, int status,
                              const char *cluster_id, struct slice body)
 {
@@ -72,6 +84,7 @@ static void survey_on_answer(void *ctx, int err, int status,
     }
     if (report && !p->has_failed) {
         report_merge(p->node, report);
+        p->entry_memory_bytes = survey_entry_memory_of(p->node, report);
     }
     survey_set_report(p, report);
     p->answered_refresh = p->asked_refresh;
@@ -283,8 +296,6 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
     return err;
 }
 
-/* A member that has not responded since this one started is trusted only if the
- * cluster has had limits before. */
 uint64_t node_survey_entry_memory(void *ctx, uint64_t *refresh)
 {
     if (refresh) {
@@ -296,14 +307,14 @@ uint64_t node_survey_entry_memory(void *ctx, uint64_t *refresh)
     const struct node_survey *s = ((struct node *)ctx)->survey;
     uint64_t least = UINT64_MAX;
     for (uint32_t i = 0; s && i < s->peer_count; i++) {
-        const Pbf__Report *r = s->peers[i]->report;
-        if (r && r->entry_memory_bytes && r->entry_memory_bytes < least) {
-            least = r->entry_memory_bytes;
-        }
+        uint64_t bytes = s->peers[i]->entry_memory_bytes;
+        least = bytes && bytes < least ? bytes : least;
     }
     return least;
 }
 
+/* A member that has not responded since this one started is trusted only if the
+ * cluster has had limits before. */
 int node_survey_check_limits(void *ctx, struct buf *ret_why)
 {
     struct node *n = ctx;

@@ -830,6 +830,26 @@ static void light_writes_pass_a_deletion_that_waits_for_memory(void **state)
     expect_and_end(&c, GRPC_OK);
 }
 
+static void a_committed_deletion_waits_for_earlier_changes(void **state)
+{
+    struct grpc_call c;
+    fill_without_limits(40);
+    SEND(&c, "a", del("k", "l"));
+    while (list_empty(&fake.proposals)) {
+        api_later_fire(fake.api);
+    }
+    fake.status.applied = mvcc_applied_index(fake.store.mvcc);
+    unread.max = MIB;
+    assert_true(api_can_apply(fake.api));
+    free_bytes = 5 * MIB;
+    assert_false(api_can_apply(fake.api));
+    store_flush(&fake.store);
+    assert_true(api_can_apply(fake.api));
+    free_bytes = 40 * MIB;
+    apply_all_writes();
+    expect_and_end(&c, GRPC_OK);
+}
+
 static uint64_t reported_bytes;
 
 static uint64_t peer_memory(void *ctx, uint64_t *refresh)
@@ -946,6 +966,7 @@ int main(void)
         TEST(a_deletion_is_limited_only_by_free_memory),
         TEST(light_writes_pass_a_deletion_that_waits_for_memory),
         TEST(a_large_deletion_must_fit_on_all_members),
+        TEST(a_committed_deletion_waits_for_earlier_changes),
         TEST(a_slow_flush_only_delays_a_write_that_fits),
         TEST(history_stops_no_lock_even_with_a_limit),
         TEST(leased_keys_that_fill_the_memory_can_still_be_updated),
