@@ -3,8 +3,7 @@
  * a snapshot to a new store, which builds a new index.
  *
  * The log stays as it is, and the next start applies the rest of it. If records
- * were lost, that start also ends the member's history: it is either replaced,
- * or continues alone as after a forced recovery.
+ * were lost, that start is a forced recovery, which begins a new history.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -278,8 +277,10 @@ int restore_repair(const char *copy,
     char *store = mem_printf("%s/member/store.mdb", copy);
     char *fresh = mem_printf("%s/member/store.new.mdb", copy);
     char *snapshot = mem_printf("%s/member/repair.db", copy);
+    /* A member that waits for a new store has moved its own aside. */
+    char *aside = mem_printf("%s/member/store.damaged.mdb", copy);
     int err =
-        access(store, F_OK) == 0
+        access(store, F_OK) == 0 || rename(aside, store) == 0
             ? restore_repair_read_old(store, snapshot, &losses)
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
     err = err ? err : make_repaired_store(snapshot, fresh);
@@ -304,6 +305,7 @@ int restore_repair(const char *copy,
     }
     free(losses.list);
     free(store);
+    free(aside);
     free(fresh);
     free(snapshot);
     return err;

@@ -28,7 +28,7 @@ static int restore_change_phase(struct lifecycle *s, int64_t revision,
         return 0;
     }
     if (has_peers) {
-        s->phase = LIFECYCLE_OUTDATED;
+        s->phase = LIFECYCLE_SALVAGED;
         return 0;
     }
     s->phase = LIFECYCLE_FORCING;

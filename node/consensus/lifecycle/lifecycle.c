@@ -59,6 +59,9 @@ enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
         (s->phase == LIFECYCLE_REMOVED && f->is_automatic)) {
         return LIFECYCLE_SET_ASIDE;
     }
+    if (s->phase == LIFECYCLE_SALVAGED && !f->forces) {
+        return LIFECYCLE_REFUSE_SALVAGED;
+    }
     /* Members that were left behind may be a majority of their old
      * configuration, and would acknowledge writes again. */
     if (s->phase == LIFECYCLE_REMOVED && s->is_left_behind && !f->forces) {

@@ -20,8 +20,7 @@
 
 enum lifecycle_phase {
     LIFECYCLE_NORMAL, /* nothing is under way */
-    /* The log or the repaired store lacks writes that this member has
-       acknowledged. */
+    /* The log lacks entries that this member has acknowledged. */
     LIFECYCLE_OUTDATED,
     /* A request to replace the member was sent, and may have succeeded. */
     LIFECYCLE_REQUESTED,
@@ -42,6 +41,9 @@ enum lifecycle_phase {
     /* cofre 0.3 has found a leader with other committed entries. A start
      * resumes, and compares the logs again. */
     LIFECYCLE_CONTRADICTED,
+    /* `store repair` has lost records that other members may have. Only the
+       operator knows which data to keep. */
+    LIFECYCLE_SALVAGED,
     LIFECYCLE_PHASES,
 };
 
@@ -115,6 +117,7 @@ enum lifecycle_step {
     LIFECYCLE_FORCE,  /* continue alone, as a new history */
     LIFECYCLE_SERVE,
     LIFECYCLE_REFUSE_LEFT_BEHIND,
+    LIFECYCLE_REFUSE_SALVAGED,
     LIFECYCLE_REFUSE_LOG, /* it is damaged, short or outdated */
 };
 

@@ -30,6 +30,7 @@ const char *lifecycle_phase_name(enum lifecycle_phase phase)
         [LIFECYCLE_ABANDONED] = "abandoned",
         [LIFECYCLE_REMOVED] = "removed",
         [LIFECYCLE_CONTRADICTED] = "contradicted",
+        [LIFECYCLE_SALVAGED] = "salvaged",
     };
     return names[phase];
 }

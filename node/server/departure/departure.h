@@ -25,6 +25,8 @@ void node_stranded_tick(struct node *n);
 bool node_leader_is_current(struct node *n);
 /* Requests the reports of the other members, and compares each. */
 void node_stranded_ask(struct node *n);
+/* A host with another history has rejected this member as left behind. */
+void node_stranded_rejected(struct node *n);
 /* Stops or restarts this member if the report shows that the cluster has
  * continued without it. */
 void node_stranded_compare(struct node *n, const struct formation_report *r);

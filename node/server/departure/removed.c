@@ -172,10 +172,8 @@ void node_removal_reported(void *ctx, const char *history_text)
             ? !history_differs(&n->state.history, &other)
             : other.id && other.id == node_history_id(n)) {
         node_removed_soon(n);
-    } else if (n->members.removed_count && !n->repair.lacks_store &&
-               history_differs(&n->state.history, &other)) {
-        /* A replaced member may be running at its successor's address. */
-        node_stranded_ask(n);
+    } else if (history_differs(&n->state.history, &other)) {
+        node_stranded_rejected(n);
     } else {
         node_removed(n, other.id != 0);
     }

@@ -86,6 +86,21 @@ void node_stranded_ask(struct node *n)
     }
 }
 
+/* A replaced member may be running at its successor's address. Without a store
+ * this member cannot recognize it, so it stays for as long as it has a leader.
+ */
+void node_stranded_rejected(struct node *n)
+{
+    enum { STORELESS_MS = 20000 }; /* enough for several elections */
+    if (n->repair.lacks_store
+            ? replica_leaderless_ms(n->replica) >= STORELESS_MS
+            : n->members.removed_count == 0) {
+        node_removed(n, true);
+    } else if (!n->repair.lacks_store) {
+        node_stranded_ask(n);
+    }
+}
+
 void node_stranded_tick(struct node *n)
 {
     struct node_host *h = &n->host;

@@ -216,6 +216,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     }
     /* `store repair` leaves one of these phases if it has lost records. */
     bool may_lack_writes = n->state.phase == LIFECYCLE_FORCING ||
+                           n->state.phase == LIFECYCLE_SALVAGED ||
                            n->state.phase == LIFECYCLE_OUTDATED ||
                            n->state.phase == LIFECYCLE_REQUESTED;
     int err = boot_force_begin_history(n, ms);

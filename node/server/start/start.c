@@ -26,6 +26,7 @@ static const char *const step_names[] = {
     [LIFECYCLE_FORCE] = "force",
     [LIFECYCLE_SERVE] = "serve",
     [LIFECYCLE_REFUSE_LEFT_BEHIND] = "refuse-left-behind",
+    [LIFECYCLE_REFUSE_SALVAGED] = "refuse-salvaged",
     [LIFECYCLE_REFUSE_LOG] = "refuse-log",
 };
 
@@ -292,6 +293,14 @@ static int start_execute(struct start *s, enum lifecycle_step step)
             "start with --initial-cluster-state=auto to rejoin, or move the "
             "data elsewhere and add the member again; to continue with this "
             "data instead, start once with --force-new-cluster");
+    case LIFECYCLE_REFUSE_SALVAGED:
+        return boot_refuse(
+            "store repair has lost records, so this member cannot rejoin its "
+            "cluster with this data",
+            n->paths.member,
+            "if another member has an intact store, start on the original data "
+            "directory or an empty one; otherwise, stop all members and start "
+            "this one once with --force-new-cluster");
     case LIFECYCLE_REFUSE_LOG:
         break;
     }

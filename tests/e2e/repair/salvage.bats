@@ -62,12 +62,16 @@ put_if() { # COMPARISON KEY VALUE
     has "$output" compacted
 }
 
-@test "a repaired member that returns to its cluster gets the cluster's data" {
+@test "a repaired member cannot return to its cluster with different data" {
     start_restored 3
     node_stop 3
     damage 3
     repair 3
     grep -q "has other members" "$DIR/report"
+    node_start 3
+    wait_for 30 node_dead 3
+    grep -q "cannot rejoin its cluster with this data" "$DIR/3.log"
+    rm -r "$DIR/3.data"
     node_start 3
     wait_for 60 ctl_on 3 get other
     has_value 3 victim q7Zp0xKw93
@@ -77,7 +81,11 @@ put_if() { # COMPARISON KEY VALUE
     local i
     start_restored 3
     for i in 1 2 3; do node_stop "$i" && damage "$i"; done
+    # A member does this while it waits for a new store.
+    mv "$DIR"/3.data/member/store{,.damaged}.mdb
     repair 3
+    node_start 3
+    wait_for 30 node_dead 3
     node_start 3 --force-new-cluster
     wait_for 30 ctl_on 3 put after 1
     for i in 1 2; do
@@ -106,4 +114,21 @@ put_if() { # COMPARISON KEY VALUE
     is 1 "$(grep -c '^lost: ' "$DIR/report")"
     cluster_start
     is "later 1 other 3" "$(ctl get '' --prefix | xargs)"
+}
+
+@test "a retired host does not evict a member that is fetching a new store" {
+    start_restored 3
+    wait_for 30 has_history 3
+    node_stop 3
+    mv "$DIR/3.data" "$DIR/retired"
+    node_start 3
+    wait_for 60 has_value 3 other 1
+    node_stop 3
+    node_stop 2
+    truncate -s 5000 "$DIR/2.data/member/store.mdb"
+    node_start 3 --data-dir "$DIR/retired" --force-new-cluster
+    wait_for 30 has_value 3 other 1
+    node_start 2
+    wait_for 60 ctl_on 2 put after 1
+    has_value 1 after 1
 }
