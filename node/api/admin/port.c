@@ -25,7 +25,8 @@
 enum {
     IDLE_TIMEOUT_S = 300,
     SPARE_TIMEOUT_S = 10,
-    TLS_FILES = 3, /* the socket, and a pair for the decrypted bytes */
+    TLS_FILES = 3,          /* the socket, and a pair for the decrypted bytes */
+    OTHER_FILES_MAX = 1024, /* left for gRPC, peers and health checks */
 /* Memory of a connection, most of it for request headers. Only in the library
  * that deploy/deps/libraries.sh has patched, unused pages are not resident. */
 #ifdef MHD_RELEASES_UNUSED_PAGES
@@ -228,7 +229,9 @@ int admin_port_open(struct admin *a, bool is_metrics_only,
     list_init(&port->spare_links);
     list_init(&port->greetings);
     port->is_metrics_only = is_metrics_only;
-    port->files_max = net_files_max() / 4 * 3;
+    uint64_t files = net_files_max();
+    port->files_max =
+        files - (files / 4 < OTHER_FILES_MAX ? files / 4 : OTHER_FILES_MAX);
     port->large_left =
         is_metrics_only ? 0
                         : a->config.memory_bytes / LARGE_DIVISOR / LARGE_BYTES;

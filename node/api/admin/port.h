@@ -27,7 +27,7 @@ struct admin_port {
     uint32_t connections;
     uint32_t tls_count; /* those of them with TLS */
     uint64_t files;
-    uint64_t files_max; /* three quarters of the limit of open files */
+    uint64_t files_max; /* its share of the open file limit */
     /* Later daemons may have this many connections for large heads. */
     uint64_t large_left;
     uint32_t spares;
