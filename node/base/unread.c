@@ -73,14 +73,19 @@ static int64_t unread_requested(const struct unread *u)
                : 0;
 }
 
+/* Not inlined, so that the check for each watch event needs no stack frame. */
+static __attribute__((noinline)) bool
+unread_allows_total(const struct unread *u, int64_t total)
+{
+    return (total <= u->max || !unread_is_strict(u)) &&
+           unread_has_free(u, unread_margin(u, total) + unread_requested(u));
+}
+
 bool unread_has_room(const struct unread *u)
 {
     int64_t total = u ? unread_total(u) : 0;
-    if (total == 0 || u->max == 0 || total <= unread_granted(u)) {
-        return true;
-    }
-    return (total <= u->max || !unread_is_strict(u)) &&
-           unread_has_free(u, unread_margin(u, total) + unread_requested(u));
+    return total == 0 || u->max == 0 || total <= unread_granted(u) ||
+           unread_allows_total(u, total);
 }
 
 bool unread_may_begin(const struct unread *u)
