@@ -40,7 +40,7 @@ survives_forced_third() {
     node_stop 3
     mv "$DIR/3.data" "$DIR/retired"
     node_start 3
-    wait_for 60 has_value 3 config old
+    ctl_on 3 member ok-to-stop --wait 120
     node_stop 3
     rm -r "$DIR/3.data"
     mv "$DIR/retired" "$DIR/3.data"

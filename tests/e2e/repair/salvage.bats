@@ -73,8 +73,8 @@ put_if() { # COMPARISON KEY VALUE
     grep -q "cannot rejoin its cluster with this data" "$DIR/3.log"
     rm -r "$DIR/3.data"
     node_start 3
-    wait_for 60 ctl_on 3 get other
-    has_value 3 victim q7Zp0xKw93
+    ctl_on 3 member ok-to-stop --wait 120
+    wait_for 30 has_value 3 victim q7Zp0xKw93
 }
 
 @test "a cluster whose stores are all damaged continues from one repaired member" {
@@ -93,7 +93,7 @@ put_if() { # COMPARISON KEY VALUE
         wait_for 60 node_dead "$i"
         node_start "$i"
         wait_for 60 has_value "$i" after 1
-        has_value "$i" other 1
+        wait_for 30 has_value "$i" other 1
     done
 }
 
@@ -122,7 +122,7 @@ put_if() { # COMPARISON KEY VALUE
     node_stop 3
     mv "$DIR/3.data" "$DIR/retired"
     node_start 3
-    wait_for 60 has_value 3 other 1
+    ctl_on 3 member ok-to-stop --wait 120
     node_stop 3
     node_stop 2
     truncate -s 5000 "$DIR/2.data/member/store.mdb"
