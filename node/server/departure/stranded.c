@@ -92,12 +92,14 @@ void node_stranded_ask(struct node *n)
 void node_stranded_rejected(struct node *n)
 {
     enum { STORELESS_MS = 20000 }; /* enough for several elections */
-    if (n->repair.lacks_store
-            ? replica_leaderless_ms(n->replica) >= STORELESS_MS
-            : n->members.removed_count == 0) {
-        node_removed(n, true);
-    } else if (!n->repair.lacks_store) {
+    if (n->repair.lacks_store) {
+        if (replica_leaderless_ms(n->replica) >= STORELESS_MS) {
+            node_removed(n, true);
+        }
+    } else if (n->members.removed_count) {
         node_stranded_ask(n);
+    } else {
+        node_removed(n, true);
     }
 }
 
