@@ -127,8 +127,9 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
     local target
     target=/kv/$(head -c 30000 /dev/zero | tr '\0' x)
     background waiters python3 "$ROOT/tests/e2e/flood_clients.py" repeats "$(<"$DIR/1.client")" 1200 GET "$target?wait"
-    is_refused() { has "$(curl -s "$(node_url 1)$target")" "long URLs"; }
-    wait_for 60 is_refused
+    # An earlier probe could take a waiter's place, which would then stay free.
+    wait_for 60 grep -q "long URLs" "$DIR/1.log"
+    has "$(curl -s "$(node_url 1)$target")" "long URLs"
     curl -sf -d 1 "$(node_url 1)/kv/short"
     kill "$(<"$DIR/waiters.pid")"
     wait_for 60 curl -sf -d 1 "$(node_url 1)$target"
