@@ -186,6 +186,14 @@ bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
     return left >= margin;
 }
 
+int64_t unread_uploads_max(const struct unread *u)
+{
+    /* This is the largest margin of unread_allows(). A request is copied twice.
+     */
+    int64_t spare = (unread_measure(u, u->max) - 4 * u->max) / 3;
+    return spare > u->max / 2 ? spare : u->max / 2;
+}
+
 int64_t unread_free_bytes(const struct unread *u, int64_t wanted)
 {
     if (unread_is_off(u) || u->measure == NULL) {

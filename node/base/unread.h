@@ -54,6 +54,8 @@ struct unread {
     atomic_bool has_limits; /* The operator has set a limit. */
     /* Admitted writes will allocate this much when they are applied. */
     atomic_int_least64_t promised;
+    /* The announced size of the large requests that may arrive now. */
+    atomic_int_least64_t uploads;
     /* The largest allocation that waits in unread_request(). */
     atomic_int_least64_t requested;
     atomic_uint_least64_t requested_until_ms;
@@ -111,6 +113,9 @@ enum unread_use {
  */
 bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
                    bool is_in_budget);
+
+/* The limit for `uploads`, which keeps them from being rejected. */
+int64_t unread_uploads_max(const struct unread *u);
 
 /* The free memory, regardless of budgets. Before it reports less than `wanted`,
  * it returns freed memory to the system, which takes milliseconds. */

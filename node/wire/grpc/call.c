@@ -150,6 +150,9 @@ void grpc_call_settle(struct grpc_call *c, enum grpc_code code)
 void grpc_call_end(struct grpc_call *c)
 {
     grpc_hold_forget(c);
+    if (c->upload != GRPC_UPLOAD_NONE) {
+        grpc_upload_forget(c);
+    }
     if (c->is_begun && !c->has_ended) {
         c->has_ended = true;
         if (c->method->on_end) {

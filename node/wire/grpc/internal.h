@@ -72,6 +72,21 @@ struct grpc_head {
     bool has_post;
 };
 
+enum grpc_upload {
+    GRPC_UPLOAD_NONE,
+    GRPC_UPLOAD_WAITING,
+    GRPC_UPLOAD_RESERVED,
+    GRPC_UPLOAD_UNLIMITED,
+};
+
+/* See upload.c. Both lists have the oldest call first. */
+struct grpc_uploads {
+    struct list waiting, reserved;
+    size_t waiting_bytes; /* the initial windows of `waiting` */
+    uint32_t round;       /* counts the runs of `timer` */
+    struct timer *timer;
+};
+
 struct grpc_call {
     struct h2_stream stream; /* first */
     struct grpc_head head;
@@ -84,6 +99,8 @@ struct grpc_call {
     /* Message bytes sent while `was_handed_over`. */
     uint64_t handed_over_bytes;
     uint32_t handed_over_count; /* number of these messages */
+    struct list upload_link;
+    uint64_t upload_ms; /* when the upload was admitted */
     struct arena arena;
 
     /* With I/O threads each call has two of these structs (relay.h). That of
@@ -128,6 +145,7 @@ struct grpc_call {
     bool is_closed, awaits_close;
     bool is_unsent;     /* on an I/O thread: finished, but the stream is open */
     bool has_expired;   /* on an I/O thread: RELAY_EXPIRED was sent */
+    uint8_t upload;     /* enum grpc_upload */
     uint8_t must_yield; /* enum grpc_yield */
     /* Served by its I/O thread; see grpc_call_hand_over(). */
     bool was_handed_over;
@@ -165,8 +183,9 @@ struct grpc_conn {
     uint64_t ping_seen_ms; /* when the peer's last PING was received */
     uint32_t sent_at_ping; /* number of frames sent by then */
     struct grpc_peer *peer;
-    uint64_t client;    /* this thread's copy of peer->client */
-    size_t table_bytes; /* see tables.c */
+    uint64_t client;       /* this thread's copy of peer->client */
+    size_t table_bytes;    /* see tables.c */
+    uint32_t upload_round; /* the last one in which it had a reservation */
     uint8_t strikes;
     bool is_pinging; /* our PING is not acknowledged yet */
     bool is_leaving;
@@ -207,6 +226,7 @@ struct grpc_server {
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
     struct tally buffered;
+    struct grpc_uploads uploads;
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
     size_t swollen_bytes; /* see grpc_receive_inflate() */
@@ -289,6 +309,13 @@ bool grpc_call_count_partial(struct grpc_call *c);
  * until its message is there and its sender can be charged. */
 void grpc_call_await_message(struct grpc_call *c);
 void grpc_partial_evict(void *server); /* the callback of eviction_timer */
+
+/* upload.c */
+uint32_t grpc_upload_window(const struct grpc_server *s); /* a new stream's */
+/* Call after receiving data, if more may follow. */
+void grpc_upload_check(struct grpc_call *c);
+void grpc_upload_forget(struct grpc_call *c);
+void grpc_upload_on_timer(void *server);
 
 /* buffered.c */
 /* A hash of the call's tenant or, if that is unknown, of its address. */

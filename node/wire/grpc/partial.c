@@ -33,9 +33,13 @@ static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
                            s->partial_bytes > s->pinned_bytes + reserve / 2 &&
                            unread_is_full(s->config.unread));
     const struct unread *u = s->config.unread;
-    /* On a small node, the limit is most of the memory. */
-    is_over_budget |= sixteenths == 0 && !unread_is_strict(u) &&
-                      s->partial_bytes > 2 * (uint64_t)u->max;
+    /* On a small node, the limit is most of the memory. Uploads that wait do
+     * not grow, so they get some more. */
+    if (sixteenths == 0 && !unread_is_strict(u)) {
+        size_t max = (size_t)u->max, waiting = s->uploads.waiting_bytes;
+        is_over_budget |=
+            s->partial_bytes > 2 * max + (waiting < max ? waiting : max);
+    }
     /* Rejecting small requests cannot make up for pinned ones. The division
      * makes evictions begin before new requests are rejected. */
     return sixteenths ? !unread_allows(s->config.unread, UNREAD_SMALL_REQUEST,

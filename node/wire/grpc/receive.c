@@ -174,6 +174,7 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
     struct grpc_call *c = grpc_call_of(st);
     enum { PAGE_FRAME_BYTES = 256 }; /* the handler's memory for each frame */
     if (c->page) {
+        grpc_upload_check(c);
         c->server->config.pages->on_data(c->page, data);
         loop_count_request(c->server->loop, PAGE_FRAME_BYTES);
         if (c->server->front) {
@@ -188,6 +189,9 @@ void grpc_receive_data(struct h2_stream *st, struct slice data)
             break;
         }
         grpc_receive_next(c, &data);
+    }
+    if (!c->is_delivered) {
+        grpc_upload_check(c);
     }
     /* A local call must not evict the gateway request that has made it. */
     if (grpc_reader_is_cut(&c->reader) && c->local == NULL) {

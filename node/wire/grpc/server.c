@@ -262,6 +262,9 @@ struct grpc_server *grpc_server_new(struct loop *l,
     list_init(&s->ready_locals);
     list_init(&s->waiting_locals);
     list_init(&s->partials);
+    list_init(&s->uploads.waiting);
+    list_init(&s->uploads.reserved);
+    s->uploads.timer = timer_new(l, grpc_upload_on_timer, s);
     s->eviction_timer = timer_new(l, grpc_partial_evict, s);
     s->local_timer = timer_new(l, grpc_local_on_timer, s);
     wheel_init(&s->wheel, loop_now_ms(l));
@@ -318,6 +321,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
         .concurrent_streams_max = s->config.concurrent_streams_max,
         .unread = s->config.unread,
         .memory = &s->h2_memory,
+        .initial_window_bytes = grpc_upload_window(s),
         .events = &events,
         .ctx = gc,
     };
@@ -418,6 +422,7 @@ void grpc_server_free(struct grpc_server *s)
     grpc_local_close_all(s);
     timer_free(s->local_timer);
     timer_free(s->eviction_timer);
+    timer_free(s->uploads.timer);
     s->is_freed = true; /* from now on calls are not recycled */
     grpc_call_trim(s, 0);
     timer_free(s->wheel_timer);

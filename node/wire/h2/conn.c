@@ -264,7 +264,7 @@ static void h2_conn_submit_settings(struct h2_conn *c,
     nghttp2_settings_entry entries[5];
     size_t n = 0;
     entries[n++] = (nghttp2_settings_entry){
-        NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, H2_STREAM_WINDOW_BYTES};
+        NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, c->initial_window_bytes};
     entries[n++] = (nghttp2_settings_entry){
         NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, H2_HEAD_BYTES_ANNOUNCED};
     if (config->is_client) {
@@ -290,6 +290,9 @@ struct h2_conn *h2_conn_new(const struct h2_config *config)
     c->ctx = config->ctx;
     c->is_client = config->is_client;
     c->unread = config->unread;
+    c->initial_window_bytes = config->initial_window_bytes
+                                  ? config->initial_window_bytes
+                                  : H2_STREAM_WINDOW_BYTES;
     list_init(&c->streams);
     list_init(&c->drained);
     nghttp2_session_callbacks *cb = h2_conn_make_callbacks();

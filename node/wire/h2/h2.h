@@ -149,6 +149,7 @@ void h2_memory_trim(struct h2_memory *m);
 struct h2_config {
     bool is_client;
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
+    uint32_t initial_window_bytes;   /* 0: H2_STREAM_WINDOW_BYTES */
     /* Counts the output of all connections; may be NULL. */
     struct unread *unread;
     /* Only for a server, and it must outlive the connection; may be NULL. */
@@ -220,6 +221,8 @@ void h2_stream_end(struct h2_stream *st, const nghttp2_nv *trailers,
 /* Resets the stream and drops its queue. on_close comes from the next
  * h2_conn_send(). */
 void h2_stream_reset(struct h2_stream *st, uint32_t code);
+/* Raises a smaller initial window to H2_STREAM_WINDOW_BYTES. */
+void h2_stream_widen(struct h2_stream *st);
 /* While a stream is paused, its window is not extended: the peer can send at
  * most H2_STREAM_WINDOW_BYTES more, which still arrive as on_data. */
 void h2_stream_pause(struct h2_stream *st, bool paused);

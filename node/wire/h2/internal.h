@@ -28,6 +28,7 @@ struct h2_conn {
     uint32_t early_count; /* streams with is_early */
     uint32_t sent_count;  /* see h2_conn_sent_count() */
     uint32_t head_bytes;  /* size of the header block that is being read */
+    uint32_t initial_window_bytes;
     bool is_client;
     bool holds_ping;
     bool has_goaway; /* GOAWAY was sent or received */

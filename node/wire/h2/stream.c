@@ -290,6 +290,21 @@ void h2_stream_watch_drain(struct h2_stream *st, size_t low)
     list_remove(&st->drain_link);
 }
 
+void h2_stream_widen(struct h2_stream *st)
+{
+    struct h2_conn *c = st->conn;
+    if (c && c->initial_window_bytes < H2_STREAM_WINDOW_BYTES) {
+        /* The size is relative, because our SETTINGS may not be in effect yet.
+         */
+        int32_t now = nghttp2_session_get_stream_effective_local_window_size(
+            c->ng, st->id);
+        nghttp2_session_set_local_window_size(
+            c->ng, 0, st->id,
+            now + H2_STREAM_WINDOW_BYTES - (int32_t)c->initial_window_bytes);
+        h2_conn_notify(c);
+    }
+}
+
 void h2_stream_pause(struct h2_stream *st, bool paused)
 {
     st->is_paused = paused;

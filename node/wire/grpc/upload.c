@@ -1,0 +1,113 @@
+/*
+ * Slows down bursts of large requests with HTTP/2 flow control. An *upload* is
+ * a request that exceeds the initial window of its stream. Its client keeps the
+ * rest until the node has room, and widens the window.
+ */
+#include "grpc/internal.h"
+
+enum {
+    WINDOW_BYTES_MIN = 64 << 10, /* about HTTP/2's default */
+    /* This many initial windows fit into an eighth of the memory. */
+    WINDOWS = 256,
+    /* A slow client, or a call that waits for a lock, keeps others waiting for
+     * no longer than this. What it has sent still lowers the free memory. */
+    RESERVATION_MS = 2000,
+};
+
+uint32_t grpc_upload_window(const struct grpc_server *s)
+{
+    const struct unread *u = s->config.unread;
+    if (u == NULL || u->measure == NULL ||
+        u->max / WINDOWS > H2_STREAM_WINDOW_BYTES) {
+        return H2_STREAM_WINDOW_BYTES;
+    }
+    uint32_t bytes = (uint32_t)(u->max / WINDOWS);
+    return bytes > WINDOW_BYTES_MIN ? bytes : WINDOW_BYTES_MIN;
+}
+
+void grpc_upload_forget(struct grpc_call *c)
+{
+    struct grpc_server *s = c->server;
+    if (c->upload == GRPC_UPLOAD_WAITING) {
+        s->uploads.waiting_bytes -= grpc_upload_window(s);
+        list_remove(&c->upload_link);
+    } else if (c->upload == GRPC_UPLOAD_RESERVED) {
+        s->config.unread->uploads -= c->reader.length;
+        list_remove(&c->upload_link);
+    }
+    c->upload = GRPC_UPLOAD_UNLIMITED;
+}
+
+static void grpc_upload_admit(struct grpc_call *c)
+{
+    struct grpc_server *s = c->server;
+    grpc_upload_forget(c);
+    c->upload = GRPC_UPLOAD_RESERVED;
+    c->upload_ms = loop_now_ms(s->loop);
+    s->config.unread->uploads += c->reader.length;
+    list_append(&s->uploads.reserved, &c->upload_link);
+    h2_stream_pause(&c->stream, false);
+    h2_stream_widen(&c->stream);
+}
+
+/* A connection without a reservation may exceed the limit, so that one client's
+ * burst does not delay the others. */
+void grpc_upload_on_timer(void *server)
+{
+    struct grpc_server *s = server;
+    struct grpc_uploads *all = &s->uploads;
+    const struct unread *u = s->config.unread;
+    all->round++;
+    list_each(it, next, &all->reserved)
+    {
+        struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
+        if (loop_now_ms(s->loop) - c->upload_ms >= RESERVATION_MS) {
+            grpc_upload_forget(c);
+        } else {
+            c->conn->upload_round = all->round;
+        }
+    }
+    int64_t limit = unread_uploads_max(u);
+    list_each(it, next, &all->waiting)
+    {
+        struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
+        bool is_first = c->conn->upload_round != all->round;
+        if (u->uploads < limit + (is_first ? u->max / 4 : 0)) {
+            c->conn->upload_round = all->round;
+            grpc_upload_admit(c);
+        }
+    }
+    if (!list_empty(&all->waiting)) {
+        timer_start(all->timer, UNREAD_RETRY_MS, 0);
+    } else if (!list_empty(&all->reserved)) {
+        timer_start(all->timer, UNREAD_CHECK_MS, 0);
+    }
+}
+
+void grpc_upload_check(struct grpc_call *c)
+{
+    struct grpc_server *s = c->server;
+    if (c->upload != GRPC_UPLOAD_NONE || c->conn == NULL || c->is_finished) {
+        return;
+    }
+    bool is_single =
+        !c->page && c->method && c->method->kind != GRPC_BIDI_STREAM;
+    uint32_t window = grpc_upload_window(s);
+    if (is_single && (!c->reader.is_in_body || c->reader.length <= window)) {
+        return;
+    }
+    /* Budgets protect tenants from each other, which a common queue would not.
+     */
+    if (!is_single || unread_is_strict(s->config.unread)) {
+        c->upload = GRPC_UPLOAD_UNLIMITED;
+        h2_stream_widen(&c->stream);
+        return;
+    }
+    if (list_empty(&s->uploads.waiting)) {
+        timer_start(s->uploads.timer, 0, 0);
+    }
+    c->upload = GRPC_UPLOAD_WAITING;
+    s->uploads.waiting_bytes += window;
+    list_append(&s->uploads.waiting, &c->upload_link);
+    h2_stream_pause(&c->stream, true);
+}

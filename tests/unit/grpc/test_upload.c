@@ -1,0 +1,68 @@
+/* Flow control for large requests, on a node with 128 MiB of which 48 are free.
+ */
+#include "harness.h"
+
+#include "grpc/internal.h"
+
+enum { SIZE = 500000, COUNT = 200 };
+
+static const uint8_t zeros[SIZE];
+
+static int64_t measure(int64_t wanted)
+{
+    return 48 << 20;
+}
+
+static struct unread unread = {.max = 16 << 20, .measure = measure};
+
+/* Only `sent` bytes of the message follow. */
+static void upload(struct fixture *f, struct exchange *x, size_t sent)
+{
+    uint8_t prefix[GRPC_PREFIX_BYTES] = {0};
+    put_be32(prefix + 1, SIZE);
+    begin(f, x, "/t.T/Fail");
+    body(x, prefix, sizeof prefix);
+    body(x, zeros, sent);
+}
+
+static void a_burst_waits_in_its_client(void **state)
+{
+    static struct exchange all[COUNT];
+    struct fixture *f = *state;
+    for (int i = 0; i < COUNT; i++) {
+        upload(f, &all[i], SIZE - 1);
+    }
+    /* No message is complete, so only flow control bounds what has arrived. */
+    WAIT_FOR(f, unread.others > COUNT * (60 << 10));
+    for (int i = 0; i < COUNT; i++) {
+        body(&all[i], zeros, 1);
+        done(&all[i]);
+    }
+    run(f);
+    assert_int_equal(f->messages, COUNT);
+    WAIT_FOR(f, unread.uploads == 0);
+}
+
+static void stalled_uploads_lose_their_reservations(void **state)
+{
+    static struct exchange stalled[20], x;
+    struct fixture *f = *state;
+    for (int i = 0; i < 20; i++) {
+        upload(f, &stalled[i], 1);
+    }
+    WAIT_FOR(f, unread.uploads >= unread.max / 2);
+    upload(f, &x, SIZE);
+    done(&x);
+    WAIT_FOR(f, x.closed);
+    assert_int_equal(f->messages, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_burst_waits_in_its_client),
+        TEST(stalled_uploads_lose_their_reservations),
+    };
+    server_unread = &unread;
+    return RUN_GROUP(tests);
+}
