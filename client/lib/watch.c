@@ -196,6 +196,9 @@ static void watch_deliver(struct cofre_watcher *w, Pb__WatchResponse *m)
 {
     struct watch *watch = lib_watch_find(w, m->created ? -1 : m->watch_id);
     void *watch_ctx = watch ? watch->ctx : NULL;
+    if (proto_is_watch_denied(slice_str(m->cancel_reason))) {
+        m->compact_revision = 0;
+    }
     if (watch && watch->overlaps && watch_drop_overlap(w, watch, m)) {
         return;
     }

@@ -221,6 +221,7 @@ static struct key_watch_message key_watch_read(struct slice message)
             m.reason = f.bytes;
         }
     }
+    m.compacted = proto_is_watch_denied(m.reason) ? 0 : m.compacted;
     return m;
 }
 

@@ -281,9 +281,8 @@ void watch_unsync(struct watcher *w, int64_t next_revision);
 void watch_sync(struct watcher *w);
 /* Removes and frees a watcher without sending a response. */
 void watch_drop(struct watcher *w);
-/* The same with a response; `reason` may be NULL. */
-void watch_end(struct watcher *w, const char *reason);
-/* The same with a response that makes the client list its keys again. */
+/* Removes a watcher, with a response that makes the client list its keys again.
+ * etcd's Go client reports no other kind of cancellation to its caller. */
 void watch_end_compacted(struct watcher *w, int64_t compact_revision,
                          const char *reason);
 /* Whether the watcher's start revision is above `revision`. */

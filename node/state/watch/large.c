@@ -195,7 +195,6 @@ static void watch_large_send(struct watch_large *l, struct watcher *w)
     }
 }
 
-/* etcd's Go client reports no other kind of cancellation to its caller. */
 static void watch_large_cancel(struct watch_large *l, struct watcher *w)
 {
     static const char reason[] =

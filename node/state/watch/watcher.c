@@ -253,14 +253,13 @@ void watch_end_compacted(struct watcher *w, int64_t compact_revision,
     s->emit(s->ctx, &r);
 }
 
-void watch_end(struct watcher *w, const char *reason)
+static void watch_end(struct watcher *w)
 {
     struct watch_stream *s = w->stream;
     struct watch_response r = {
         .revision = mvcc_revision(*s->hub->mvcc),
         .watch_id = w->id,
         .canceled = true,
-        .cancel_reason = reason,
     };
     watch_drop(w);
     s->emit(s->ctx, &r);
@@ -270,7 +269,7 @@ void watch_cancel(struct watch_stream *s, int64_t watch_id)
 {
     struct watcher *w = watch_find(s, watch_id);
     if (w) {
-        watch_end(w, NULL);
+        watch_end(w);
     }
 }
 
@@ -284,7 +283,7 @@ void watch_review(struct watch_stream *s,
         struct watcher *w = container_of(it, struct watcher, in_stream);
         const char *reason = objection(ctx, w->group->key, w->group->end);
         if (reason) {
-            watch_end(w, reason);
+            watch_end_compacted(w, w->next_revision, reason);
         }
     }
 }

@@ -197,6 +197,12 @@ bool proto_is_learner_text(const char *text);
 /* Whether the text is an error of etcd's API, and not one of gRPC or of the
  * connection. */
 bool proto_is_api_error(const char *text);
+/* Whether this cancel_reason is that of a watch that has lost its permission.
+ * Its compact_revision is set only for etcd's Go client. */
+static inline bool proto_is_watch_denied(struct slice reason)
+{
+    return slice_starts(reason, slice_str("rpc error: "));
+}
 
 /* Encodes a ConfChange as the data of an entry. Returns one reference. `id` 0:
  * none. */

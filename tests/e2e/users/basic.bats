@@ -220,6 +220,9 @@ streams_go_on() { # FLAG...
     ctl --user ann:ann-canary put app/a 2
     wait "$watcher"
     has "$(tail -n 1 watched)" '"canceled":true'
+    # Without this, etcd's Go client closes the channel silently.
+    is "$(head -n 1 watched | jq '.result.header.revision | tonumber + 1')" \
+        "$(tail -n 1 watched | jq -r .result.compact_revision)"
 }
 
 @test "endpoint health needs no user, and a majority" {

@@ -36,6 +36,7 @@ watching() {
     as_root put app/a secret
     wait "$watch" || true
     has "$(cat watch.log)" "canceled"
+    has "$(cat watch.log)" "permission denied"
     is 0 "$(grep -c secret watch.log)"
 }
 

@@ -20,7 +20,8 @@ function line(event) {
 }
 
 function take(answer) {
-    if (answer.compact_revision) {
+    // A watch that loses its permission has a compact revision too.
+    if (answer.compact_revision && !answer.cancel_reason?.startsWith("rpc error: ")) {
         watch.note.textContent = say("wasCompacted", { revision: answer.compact_revision });
         watch.next = Number(answer.compact_revision);
         throw new Error("compacted");
