@@ -93,18 +93,11 @@ static void replica_callbacks_apply_normal(struct node *n,
     watch_notify(n->store.watch);
 }
 
-static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
-                                        struct replica_proposal *p)
+/* An entry that has no request of a client. */
+static void replica_callbacks_apply_other(struct node *n,
+                                          const struct raft_entry *e,
+                                          struct replica_proposal *p)
 {
-    struct node *n = ctx;
-    if (e->index <= mvcc_applied_index(n->store.mvcc)) {
-        return; /* covered by the snapshot that was just installed */
-    }
-    node_flush_add_entry(n, e);
-    if (!node_lineage_apply(n, e) && e->type == RAFT_ENTRY_NORMAL && e->data) {
-        replica_callbacks_apply_normal(n, e, p);
-        return;
-    }
     mvcc_begin(n->store.mvcc);
     if (e->type != RAFT_ENTRY_NORMAL) {
         bool was_member = members_find(&n->members, n->id) != NULL;
@@ -120,6 +113,23 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
                       health_overlap_ms(replica_health(n->replica)));
     }
     mvcc_end(n->store.mvcc, e->index, e->term);
+}
+
+static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
+                                        struct replica_proposal *p)
+{
+    struct node *n = ctx;
+    if (e->index <= mvcc_applied_index(n->store.mvcc)) {
+        return; /* covered by the snapshot that was just installed */
+    }
+    node_flush_add_entry(n, e);
+    if (!node_lineage_apply(n, e) && e->type == RAFT_ENTRY_NORMAL && e->data) {
+        replica_callbacks_apply_normal(n, e, p);
+    } else {
+        replica_callbacks_apply_other(n, e, p);
+    }
+    checkpoints_add(&n->repair.checkpoints, e->index,
+                    mvcc_revision(n->store.mvcc));
 }
 
 static bool replica_callbacks_may_apply(void *ctx, bool begins_pass)

@@ -4,6 +4,7 @@
 #define SERVER_PARTS_H
 
 #include "base/histogram.h"
+#include "checkpoints.h"
 #include "features/feature.h"
 #include "flush_rule/flush_rule.h"
 #include "kvdb/kvdb.h"
@@ -125,6 +126,7 @@ struct node_repair {
         uint64_t next_request_ms;
     } promotion;
     struct node_corruption *corruption;
+    struct checkpoints checkpoints;
     struct node_scrub *scrub;
     struct node_copy *members_copy, *epochs_copy;
     /* The lineage of a lost store, from the file `epochs`; otherwise empty. */

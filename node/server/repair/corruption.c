@@ -47,8 +47,7 @@ static bool corruption_leads(const struct node *n)
     return !n->stopping && replica_status(n->replica)->role == RAFT_LEADER;
 }
 
-static void corruption_raise_alarms(struct node *n, const uint64_t *ids,
-                                    uint32_t count)
+void node_corruption_raise(struct node *n, const uint64_t *ids, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         log_error("the members' data is inconsistent; raising the CORRUPT "
@@ -101,7 +100,7 @@ static void corruption_repair_answered(void *ctx, int err, int status,
                                   n->config->compact_hash_check_time_ns);
         }
     } else if (err || status != 202) {
-        corruption_raise_alarms(n, &id, 1);
+        node_corruption_raise(n, &id, 1);
     }
 }
 
@@ -110,7 +109,7 @@ static void corruption_request_repair(struct node *n, uint64_t id)
     const struct member *m = members_find(&n->members, id);
     struct url url;
     if (!node_member_url(n, m, &url)) {
-        corruption_raise_alarms(n, &id, 1);
+        node_corruption_raise(n, &id, 1);
         return;
     }
     struct repair_request *v = mem_alloc(sizeof *v);
@@ -130,7 +129,7 @@ static void corruption_settle(struct node *n, const uint64_t *wrong,
 {
     for (uint32_t i = 0; i < count; i++) {
         if (wrong[i] == 0) {
-            corruption_raise_alarms(n, &wrong[i], 1);
+            node_corruption_raise(n, &wrong[i], 1);
         } else if (wrong[i] == n->id) {
             node_repair_diverged(n);
         } else {
@@ -202,7 +201,7 @@ static void corruption_hashed_again(void *ctx, int err,
     if (is_decided) {
         corruption_settle(n, wrong, wrong_count);
     } else {
-        corruption_raise_alarms(n, ids, count);
+        node_corruption_raise(n, ids, count);
     }
     log_info("finished peer corruption check",
              LOG_UINT("number-of-peers-checked", c->others.count));

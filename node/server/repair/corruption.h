@@ -75,6 +75,9 @@ void node_corruption_free(struct node *n);
 void node_corruption_first(struct node *n,
                            void (*done)(struct node *n, int err));
 
+/* Raises CORRUPT for these members; ID 0: no majority shows which is wrong. */
+void node_corruption_raise(struct node *n, const uint64_t *ids, uint32_t count);
+
 /* Every heartbeat interval: after a restore, compares the members once. */
 void node_corruption_tick(struct node *n);
 

@@ -181,6 +181,7 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     r->has_corrupt_alarm =
         apply_alarm_active(n->store.apply, PB__ALARM_TYPE__CORRUPT);
     r->revision = mvcc_revision(n->store.mvcc);
+    revisions_report(n, r);
     r->key_count = stats.keys;
     int64_t compacted = mvcc_compact_revision(n->store.mvcc);
     r->compact_revision = compacted > 0 ? compacted : 0;

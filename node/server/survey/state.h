@@ -19,6 +19,8 @@ enum survey_program {
     SURVEY_WITHOUT_USERS, /* the first release of cofre 0.1 */
 };
 
+enum survey_agreement { SURVEY_UNCOMPARED, SURVEY_AGREES, SURVEY_DIFFERS };
+
 struct survey_peer {
     struct node *node;
     uint64_t id;
@@ -35,6 +37,7 @@ struct survey_peer {
     /* From its last report, and kept while the member is down, because it will
      * have to apply the same entries; 0: unknown. */
     uint64_t entry_memory_bytes;
+    enum survey_agreement agreement; /* of the revisions in `report` */
     uint64_t asked_ms;
     /* node_survey.refresh at the beginning of the last request, and of the last
      * one that has ended. */
@@ -74,6 +77,7 @@ struct findings_state {
 };
 
 struct node_survey {
+    uint64_t revisions_refresh; /* that revisions.c waits for; 0: none */
     struct findings_state findings;
     struct timer *timer;
     struct survey_peer *peers[MEMBERS_MAX];
@@ -95,5 +99,10 @@ void report_stop(struct node *n);
 void report_merge(struct node *n, const Pbf__Report *other);
 /* The report is allocated in `arena`. */
 Pbf__Report *report_own(struct node *n, struct arena *arena);
+
+/* revisions.c */
+void revisions_report(struct node *n, Pbf__Report *r);
+enum survey_agreement revisions_compare(struct node *n, const Pbf__Report *r);
+void revisions_tick(struct node *n);
 
 #endif

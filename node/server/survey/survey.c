@@ -45,6 +45,8 @@ static void survey_set_report(struct survey_peer *p, Pbf__Report *report)
         pbf__report__free_unpacked(p->report, NULL);
     }
     p->report = report;
+    p->agreement = report && !p->has_failed ? revisions_compare(p->node, report)
+                                            : SURVEY_UNCOMPARED;
 }
 
 static void survey_send(struct survey_peer *p, enum survey_program probe);
@@ -381,6 +383,7 @@ static void survey_on_tick(void *ctx)
     arena_init(&arena);
     report_tick(n, now_ms);
     survey_update_peers(n, now_ms);
+    revisions_tick(n);
     bool is_urgent = survey_notice_changes(n);
     is_urgent |= node_findings_tick(n, survey_make_view(n, &arena));
     if (is_urgent) {

@@ -132,3 +132,26 @@ put_if() { # COMPARISON KEY VALUE
     wait_for 60 ctl_on 2 put after 1
     has_value 1 after 1
 }
+
+@test "members with different revisions raise CORRUPT by default" {
+    local id
+    start_restored 3
+    wait_for 30 has_history 3
+    id=$(ctl_on 1 member list | grep ", m3," | cut -d, -f1)
+    node_stop 3
+    damage 3
+    # Older versions of the repair left the state as it was.
+    cp "$DIR/3.data/member/state" "$DIR/"
+    repair 3
+    cp "$DIR/state" "$DIR/3.data/member/"
+    node_start 3
+    wait_for 60 ctl_on 1 del victim
+    names_member() { is "memberID:$(printf %u "0x$id") alarm:CORRUPT" "$(ctl_on 1 alarm list | xargs)"; }
+    wait_for 60 names_member
+    node_stop 3
+    wait_for 60 ctl_on 1 alarm disarm
+    rm -r "$DIR/3.data"
+    node_start 3
+    ctl_on 3 member ok-to-stop --wait 120
+    wait_for 30 ctl put after 1
+}
