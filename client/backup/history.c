@@ -206,6 +206,39 @@ static bool backup_history_is_chosen(const struct repository_list *list,
            (written_count == 1 || newest->label.history & HISTORY_RESTORED);
 }
 
+/* cofre 0.3 does not know marks with an epoch, so a downgrade splits one
+ * cluster's backups into two histories. Sets *ret if the cluster, which
+ * continues the newest history, also continues all those that compete with it.
+ */
+static int backup_history_is_split(struct repository *d,
+                                   struct repository_list *list,
+                                   struct source *s,
+                                   const struct backup_history_cluster *c,
+                                   struct recovery_point *all, size_t count,
+                                   bool *ret, struct buf *why)
+{
+    uint32_t old_mark = history_mark(c->state.lineage.history.id);
+    int err = 0;
+    *ret = false;
+    for (size_t i = count - 1;
+         i > 0 && !(all[i].label.history & HISTORY_RESTORED); i--) {
+        enum backup_history_relation relation = BACKUP_HISTORY_OTHER;
+        if (recovery_is_empty(&all[i - 1])) {
+            continue;
+        }
+        if (old_mark && all[i].label.id == old_mark &&
+            all[i - 1].label.id != old_mark) {
+            err = backup_history_continues(d, list, s, c, &all[i - 1],
+                                           &relation, why);
+        }
+        *ret = err == 0 && relation == BACKUP_HISTORY_SAME;
+        if (!*ret) {
+            break;
+        }
+    }
+    return err;
+}
+
 static int backup_history_identify_in(struct repository *d,
                                       struct repository_list *list,
                                       struct source *s,
@@ -216,7 +249,7 @@ static int backup_history_identify_in(struct repository *d,
     struct recovery_point *all = recovery_last_states(list, &count);
     uint64_t newest = count ? all[count - 1].label.history : 0;
     bool is_restored = backup_history_is_chosen(list, all, count, c);
-    bool is_continued = false, were_empty = true;
+    bool is_continued = false, were_empty = true, is_split = false;
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {
         enum backup_history_relation relation;
@@ -224,7 +257,10 @@ static int backup_history_identify_in(struct repository *d,
                                        why);
         if (i == count && relation != BACKUP_HISTORY_OTHER) {
             is_continued = true;
-            if (relation == BACKUP_HISTORY_SAME) {
+            err = err ? err
+                      : backup_history_is_split(d, list, s, c, all, count,
+                                                &is_split, why);
+            if (relation == BACKUP_HISTORY_SAME || is_split) {
                 break;
             }
         }
@@ -241,10 +277,12 @@ static int backup_history_identify_in(struct repository *d,
     }
     free(all);
     uint64_t position = (newest >> HISTORY_POSITION_SHIFT) + 1;
-    *ret_history = is_continued ? newest
-                                : position << HISTORY_POSITION_SHIFT |
-                                      (is_restored ? HISTORY_RESTORED : 0) |
-                                      backup_history_choose_bits(&c->state);
+    is_restored |= is_split;
+    *ret_history = is_continued && !is_split
+                       ? newest
+                       : position << HISTORY_POSITION_SHIFT |
+                             (is_restored ? HISTORY_RESTORED : 0) |
+                             backup_history_choose_bits(&c->state);
     return err;
 }
 

@@ -91,3 +91,15 @@ backups_have() { # COFRECTL KEY
     for i in 1 2; do node_alive "$i" || run_member "$i"; done
     ends_in_order
 }
+
+@test "backups that a downgraded job has split are joined by the next upgrade" {
+    local job
+    start_cluster 1
+    mkdir "$DIR/backups"
+    for job in "$COFRECTL" "$folder/cofrectl" "$COFRECTL"; do
+        ctl put key "$job"
+        "$job" --endpoints="$(endpoints)" backup save "$DIR/backups"
+    done
+    "$COFRECTL" backup fetch "$DIR/backups" "$DIR/state.db"
+    is 4 "$("$COFRECTL" snapshot status "$DIR/state.db" -w json | jq .revision)"
+}
