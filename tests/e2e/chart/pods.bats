@@ -201,6 +201,23 @@ was_asked() { # COUNT
     has_voters 2
 }
 
+@test "a pod delays its restart while another one is down" {
+    local stopping
+    render_pod replicas=3
+    pods_ask
+    replicas_are 3
+    run_pods 0 1 2
+    in_pod 0 cofrectl member ok-to-stop --wait 120
+    docker stop "$TAG-2"
+    wait_for 60 in_pod 1 cofrectl endpoint health
+    stop_pods 1 >hook.log 3>&- &
+    stopping=$!
+    wait_for 30 grep -q "waiting until" hook.log
+    docker start "$TAG-2"
+    wait "$stopping"
+    run ! grep although hook.log
+}
+
 # Without a security context the node's log belongs to root.
 @test "a preStop hook without write access to the node's log still works" {
     render_pod replicas=1
