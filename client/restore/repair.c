@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
+#include "base/bug.h"
 #include "base/bytes.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -247,6 +248,7 @@ static int restore_repair_settle(const char *old_path, const char *fresh_path,
     int err = restore_store_open(fresh_path, false, &s);
     if (err == 0) {
         report_losses(old_path, s.mvcc, losses, tail);
+        losses->revision += HAS_BUG(LIFE_REPAIR_BUMPS_FIRST);
         mvcc_raise_revision(s.mvcc, losses->revision - mvcc_revision(s.mvcc));
         kvdb_drain(s.db);
         restore_store_close(&s);

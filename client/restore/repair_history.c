@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -24,17 +25,21 @@ static bool restore_is_leaving(const struct lifecycle *s)
 static int restore_change_phase(struct lifecycle *s, int64_t revision,
                                 bool has_peers)
 {
-    if (restore_is_leaving(s)) {
+    s->store_differs = true;
+    if (restore_is_leaving(s) || HAS_BUG(LIFE_REPAIR_REJOINS)) {
         return 0;
     }
     if (has_peers) {
         s->phase = LIFECYCLE_SALVAGED;
         return 0;
     }
+    uint64_t id;
+    if (getrandom(&id, sizeof id, 0) < 0) {
+        return errno;
+    }
     s->phase = LIFECYCLE_FORCING;
-    s->history =
-        (struct history){.parent = s->history.id, .parting_revision = revision};
-    return getrandom(&s->history.id, sizeof s->history.id, 0) < 0 ? errno : 0;
+    lifecycle_begin_history(s, id, revision);
+    return 0;
 }
 
 int restore_end_history(const char *copy, int64_t revision, bool has_peers)

@@ -66,6 +66,9 @@
     X(LIFE_SINGLE_WAITS) /* a single voter needs a lost witness */          \
     X(LIFE_NO_DEADLINE) /* holds a conf change without a deadline */        \
     X(LIFE_SIGNAL_LOST) /* forgets a signal that arrived in the start */    \
+    X(LIFE_RETIRED_BELIEVED) /* leaves on the word of a removed host */     \
+    X(LIFE_REPAIR_REJOINS) /* a repaired store keeps its history */         \
+    X(LIFE_REPAIR_BUMPS_FIRST) /* raises the revision before the replay */  \
     X(LIFE_SHORT_LOG_SERVED) /* accepts a log that ends before the store */
 /* clang-format on */
 

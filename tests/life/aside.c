@@ -137,6 +137,9 @@ static void aside_check_write(const struct host *h, uint32_t number)
     if (is_kept && w->history->may_branch && world.has_restored) {
         return;
     }
+    if (is_kept && write_set_has(&world.unsalvaged, number)) {
+        return; /* The repair has reported it. */
+    }
     if (!is_reported ||
         (host_node(h) && node_aside_missing(host_node(h), &path) == NULL)) {
         life_fail("%s %s write %" PRIu32 " of revision %" PRId64

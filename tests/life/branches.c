@@ -80,7 +80,7 @@ bool branches_must_have(struct node *n, const struct known_history *l,
 
 /* ---- keys ---- */
 
-static uint32_t branches_number_of(struct slice key)
+uint32_t branches_number_of(struct slice key)
 {
     uint32_t number = 0;
     for (size_t i = 0; i < key.size; i++) {
@@ -96,8 +96,7 @@ static bool branches_note_key(void *ctx, const struct mvcc_kv *kv)
     return true;
 }
 
-/* For each write its revision in the store; 0: it is not there. */
-static int64_t *branches_read_keys(const struct node *n)
+int64_t *branches_read_keys(const struct node *n)
 {
     const struct mvcc_range digits = {
         .key = slice_str("0"), .end = slice_str(":"), .keys_only = true};
@@ -200,6 +199,17 @@ int __wrap_apply_entry(struct apply *a, uint64_t index, uint64_t term,
     return err;
 }
 
+REPLACES(api_raise_corrupt);
+void __wrap_api_raise_corrupt(struct api *a, uint64_t id)
+{
+    const struct known_history *l = checks_history(world.running->node);
+    if (l && !l->has_twins) {
+        life_fail("%s raises CORRUPT for %" PRIx64, world.running->host->name,
+                  id);
+    }
+    __real_api_raise_corrupt(a, id);
+}
+
 /* ---- reads ---- */
 
 static void branches_compare_leader(struct process *p)
@@ -258,6 +268,7 @@ void branches_check_read(struct process *p, uint64_t began_ms)
         }
     }
     branches_compare_leader(p);
+    salvage_check(p);
 }
 
 /* ---- backups ---- */

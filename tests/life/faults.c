@@ -391,7 +391,7 @@ static void faults_on_due(void *ctx)
     }
     enum fault kind;
     do {
-        kind = (enum fault)life_pick(FAULT_KINDS);
+        kind = (enum fault)life_pick(life_kind_count());
     } while (!life_has(kind));
     if (faults[kind](faults_pick_host())) {
         life_note(kind);
@@ -404,7 +404,7 @@ void faults_begin(void)
     static uint64_t pause_ms;
     pause_ms = (10 + life_pick(50)) * SECOND;
     if (!world.has_witness) {
-        world.kinds &= (1u << FAULT_SHARE_SLOW) - 1;
+        world.kinds &= ~((1u << FAULT_REPAIR) - (1u << FAULT_SHARE_SLOW));
     }
     if (life_has(FAULT_SHARE_SLOW)) {
         life_note(FAULT_SHARE_SLOW);

@@ -32,6 +32,9 @@ enum {
     VALUE_SIZE = 16,
     SECOND = 1000,
     FAULT_MS_MAX = 100 * SECOND,
+    /* Lower seeds lack the faults from REPAIR on, so that the rare runs that
+       tests name stay the same. */
+    ALL_FAULTS_SEED = 30000000,
 };
 
 /* clang-format off */
@@ -62,7 +65,9 @@ enum {
     X(SHARE_REVERTED)                                                         \
     X(SHARE_COPIED)   /* and only one host is switched to the copy */         \
     X(SHARE_SMB)      /* it has no hard links */                              \
-    X(SHARE_UNSET)    /* a host is started without --witness */
+    X(SHARE_UNSET)    /* a host is started without --witness */               \
+    X(REPAIR)         /* a flipped bit, and then `store repair` */            \
+    X(RETIRED_FORCED) /* --force-new-cluster on a replaced member's volume */
 /* clang-format on */
 enum fault {
 #define FAULT_ENUM(name) FAULT_##name,
@@ -223,6 +228,8 @@ struct world {
     uint64_t share_latency_ms, share_down_until_ms;
     bool has_lost_share; /* the witness's state was deleted or reverted */
     bool has_restored;
+    bool has_recovered;          /* from a host that was not retired */
+    struct write_set unsalvaged; /* A repair has listed these as lost. */
     uint64_t share_copied_ms;
     uint64_t copy_unseen_ms; /* see checks_copy(); 0: there is no such copy */
     struct write writes[WRITES_MAX];
@@ -236,6 +243,7 @@ extern struct world world;
 /* world.c */
 uint64_t life_pick(uint64_t count); /* a random number below `count` */
 bool life_chance(uint32_t percent);
+uint32_t life_kind_count(void);
 bool life_has(enum fault kind); /* whether this run may have the fault */
 void life_note(enum fault kind);
 /* Adds an event to the run's hash, and prints it when verbose. */
@@ -288,7 +296,8 @@ void disk_use(void);
 char *share_path(uint32_t number);
 bool share_read(uint32_t number, struct raft_witness_state *ret);
 
-/* faults.c and volumes.c. True: the fault has occurred. */
+/* faults.c, volumes.c, salvage.c and retired.c. True: the fault has occurred.
+ */
 #define FAULT_DECLARATION(name) bool fault_##name(struct host *h);
 FAULTS(FAULT_DECLARATION)
 #undef FAULT_DECLARATION
@@ -299,6 +308,9 @@ char *faults_new_path(struct host *h);
 void faults_delete_store(struct host *h); /* its process must have ended */
 void faults_begin(void);
 void faults_end(void);
+
+/* salvage.c */
+void salvage_check(struct process *p); /* at a linearizable read */
 
 /* operator.c */
 void operator_recover(struct host *h);
@@ -343,6 +355,9 @@ uint64_t branches_epoch(struct node *n);
 /* Whether the branch of `n` must have what `l` has acknowledged in `epoch`. */
 bool branches_must_have(struct node *n, const struct known_history *l,
                         uint64_t epoch, uint64_t acknowledged_ms);
+uint32_t branches_number_of(struct slice key); /* an index of world.writes */
+/* For each write its revision in the store; 0: it is not there. */
+int64_t *branches_read_keys(const struct node *n);
 /* Reads the store only if it has changed otherwise than by an entry. */
 const struct content *branches_content(struct process *p);
 /* A linearizable read that began at `began_ms` may be served by `p` now. */

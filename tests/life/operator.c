@@ -37,7 +37,7 @@ void operator_recover(struct host *h)
     const struct node *n = host_node(h);
     life_trace("the operator recovers %s", h->name);
     h->recovered_witness = n ? n->members.witness : 0;
-    h->forces = true;
+    h->forces = world.has_recovered = true;
     host_kill(h, 0);
 }
 

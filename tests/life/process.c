@@ -342,8 +342,10 @@ int __wrap_node_fault_set_aside(void)
 REPLACES(kvdb_note_damage);
 int __wrap_kvdb_note_damage(const void *place, const char *format, ...)
 {
-    struct kvdb_damage *d = &world.running->damage;
-    snprintf(d->what, sizeof d->what, "%s", format);
+    if (world.running) { /* No host runs while the operator repairs a store. */
+        struct kvdb_damage *d = &world.running->damage;
+        snprintf(d->what, sizeof d->what, "%s", format);
+    }
     return ERR_CORRUPT;
 }
 

@@ -21,6 +21,11 @@ bool life_chance(uint32_t percent)
     return life_pick(100) < percent;
 }
 
+uint32_t life_kind_count(void)
+{
+    return world.seed < ALL_FAULTS_SEED ? FAULT_REPAIR : FAULT_KINDS;
+}
+
 bool life_has(enum fault kind)
 {
     return world.kinds >> kind & 1;
@@ -125,7 +130,7 @@ void life_run_until(uint64_t until_ms)
 static void life_draw_kinds(void)
 {
     uint32_t percent = 10 + (uint32_t)life_pick(35);
-    for (uint32_t kind = 0; kind < FAULT_KINDS; kind++) {
+    for (uint32_t kind = 0; kind < life_kind_count(); kind++) {
         world.kinds |= (uint32_t)life_chance(percent) << kind;
     }
 }

@@ -1,4 +1,5 @@
 /* Compares the clusters of two hosts that are expected to belong to one. */
+#include "base/bug.h"
 #include "formation/formation.h"
 
 bool formation_has_left_behind(const struct lineage *l,
@@ -18,7 +19,7 @@ bool formation_has_retired(const struct members *own,
 {
     for (uint32_t i = 0; i < theirs->count; i++) {
         if (members_is_removed(own, theirs->list[i].id)) {
-            return true;
+            return !HAS_BUG(LIFE_RETIRED_BELIEVED);
         }
     }
     return false;

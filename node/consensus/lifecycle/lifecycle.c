@@ -9,6 +9,13 @@
 /* What a running member may find. */
 #define FINDINGS (TO(OUTDATED) | TO(YIELDING) | TO(REMOVED) | TO(ADDED))
 
+void lifecycle_begin_history(struct lifecycle *s, uint64_t id, int64_t revision)
+{
+    s->history = (struct history){
+        .id = id, .parent = s->history.id, .parting_revision = revision};
+    s->is_promoted = false;
+}
+
 void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase)
 {
     /* Each phase may also end in NORMAL, LEARNER or FORCING, by

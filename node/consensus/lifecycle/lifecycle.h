@@ -62,8 +62,8 @@ struct lifecycle {
     /* `snapshot restore` ended at this revision; 0: not restored. */
     int64_t restored_revision;
     bool is_restore_compared; /* by the hashes of all members */
-    /* The store differs from that of a majority, so the log must not be used to
-     * rebuild it. */
+    /* The store differs from that of a majority, or a repair has lost records,
+     * so the log must not be used to rebuild it. */
     bool store_differs;
     /* The term of the leader that has superseded this member's log, for
      * raft_config.log_term_min; 0: none has. */
@@ -73,6 +73,12 @@ struct lifecycle {
 
 /* Changes the phase, and asserts that the transition exists. */
 void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase);
+/* Every offline change of data ends with this step, so that members with the
+ * old data reject this one. `revision` is the last one that both have. With ID
+ * 0, the first leader chooses the ID, because the members are restored
+ * separately. */
+void lifecycle_begin_history(struct lifecycle *s, uint64_t id,
+                             int64_t revision);
 const char *lifecycle_phase_name(enum lifecycle_phase phase);
 
 /* The content of the file, a JSON object. ERR_CORRUPT: it is not one of a

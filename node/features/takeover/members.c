@@ -75,17 +75,16 @@ int restore_write_members(const char *store, const struct members *ms)
 int restore_begin_history(const char *member, const struct members *ms,
                           const struct mvcc_restored *restored)
 {
-    struct lifecycle state = {.history.parting_revision =
-                                  restored->unbumped_revision,
-                              .restored_revision = restored->revision};
+    struct lifecycle state = {.restored_revision = restored->revision};
     char *store = mem_printf("%s/store.mdb", member);
-    int err = restore_edit_store(store, ms, &state.history.parent);
+    int err = restore_edit_store(store, ms, &state.history.id);
     free(store);
     if (err) {
         return err;
     }
     struct buf json = BUF_INIT(1 << 20);
     char *path = mem_printf("%s/" LIFECYCLE_FILE, member);
+    lifecycle_begin_history(&state, 0, restored->unbumped_revision);
     lifecycle_encode(&state, &json);
     int number = file_put(path, buf_slice(&json));
     free(path);

@@ -187,11 +187,7 @@ static int boot_force_begin_history(struct node *n, const struct members *ms)
         return 0;
     }
     /* Entries after the store may be common, too, but are not applied yet. */
-    s->history =
-        (struct history){.id = node_random(),
-                         .parent = s->history.id,
-                         .parting_revision = mvcc_revision(n->store.mvcc)};
-    s->is_promoted = false;
+    lifecycle_begin_history(s, node_random(), mvcc_revision(n->store.mvcc));
     if (ms->witness && !HAS_BUG(LIFE_WITNESS_UNREVOKED)) {
         s->revoked_witness = ms->witness;
     }
