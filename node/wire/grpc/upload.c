@@ -9,9 +9,11 @@ enum {
     WINDOW_BYTES_MIN = 64 << 10, /* about HTTP/2's default */
     /* This many initial windows fit into an eighth of the memory. */
     WINDOWS = 256,
-    /* A slow client, or a call that waits for a lock, keeps others waiting for
-     * no longer than this. What it has sent still lowers the free memory. */
-    RESERVATION_MS = 2000,
+    /* A slow client keeps others waiting for no longer than this. What it has
+       sent still lowers the free memory. */
+    ARRIVAL_MS = 2000,
+    /* The same for a complete request, which may be waiting for a lock. */
+    RESERVATION_MS = 10000,
 };
 
 uint32_t grpc_upload_window(const struct grpc_server *s)
@@ -61,7 +63,8 @@ void grpc_upload_on_timer(void *server)
     list_each(it, next, &all->reserved)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
-        if (loop_now_ms(s->loop) - c->upload_ms >= RESERVATION_MS) {
+        if (loop_now_ms(s->loop) - c->upload_ms >=
+            (c->has_message ? RESERVATION_MS : ARRIVAL_MS)) {
             grpc_upload_forget(c);
         } else {
             c->conn->upload_round = all->round;
