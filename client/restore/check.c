@@ -67,30 +67,39 @@ static int restore_check_on_snapshot(void *ctx, uint64_t index, uint64_t term,
     return 0;
 }
 
-void restore_on_log_failure(void *ctx, int err, const char *text)
+static void restore_on_log_failure(void *ctx, int err, const char *text)
 {
     restore_fail(err, "%s", text);
 }
 
-static int restore_check_read_log(const char *dir, struct log_summary *seen,
-                                  struct restore_check *ret)
+int restore_read_log(const char *dir, const struct wal_replay *replay,
+                     struct wal_identity *ret_who, struct wal_stats *ret_stats)
 {
     const struct wal_config config = {.dir = dir,
                                       .no_fsync = true,
                                       .no_thread = true,
                                       .fatal = restore_on_log_failure};
+    struct wal *w;
+    int err = wal_open(&config, replay, ret_who, &w);
+    if (err == 0) {
+        wal_get_stats(w, ret_stats);
+        wal_close(w);
+    }
+    return err;
+}
+
+static int restore_check_read_log(const char *dir, struct log_summary *seen,
+                                  struct restore_check *ret)
+{
     const struct wal_replay replay = {restore_check_on_entry,
                                       restore_check_on_hard_state,
                                       restore_check_on_snapshot, seen};
     struct wal_identity who;
     struct wal_stats stats;
-    struct wal *w;
-    int err = wal_open(&config, &replay, &who, &w);
+    int err = restore_read_log(dir, &replay, &who, &stats);
     if (err) {
         return seen->has_gap ? err : restore_fail(err, "%s", wal_error_text());
     }
-    wal_get_stats(w, &stats);
-    wal_close(w);
     ret->member_id = who.member_id;
     ret->cluster_id = who.cluster_id;
     ret->log_last = seen->last;

@@ -8,6 +8,7 @@
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
 #include "restore/restore.h"
+#include "wal/wal.h"
 
 /* ---- status.c ---- */
 /* stat(2) with errors for the user. ERR_NOT_FOUND, ERR_INVALID (a directory),
@@ -79,8 +80,10 @@ int restore_tail_read(struct restore_tail *t, const char *copy,
 int restore_end_history(const char *copy, int64_t revision, bool has_peers);
 
 /* ---- check.c ---- */
-/* For wal_config.fatal: sets restore_error_text(). */
-void restore_on_log_failure(void *ctx, int err, const char *text);
+/* Replays the log of a copied data directory, and truncates a torn write.
+ * Errors of wal_open(); wal_error_text() has the details. */
+int restore_read_log(const char *dir, const struct wal_replay *replay,
+                     struct wal_identity *ret_who, struct wal_stats *ret_stats);
 /* Opens a snapshot of the store, which must be closed before it. NULL: the
  * store is damaged. */
 struct mvcc_snapshot *restore_open_snapshot(const struct restore_store *s);

@@ -106,36 +106,15 @@ static int restore_tail_on_entry(void *ctx, uint64_t term, uint64_t index,
     return 0;
 }
 
-static int restore_tail_on_hard_state(void *ctx, uint64_t term, uint64_t vote,
-                                      uint64_t commit)
-{
-    return 0;
-}
-
-static int restore_tail_on_snapshot(void *ctx, uint64_t index, uint64_t term,
-                                    struct slice mark)
-{
-    return 0;
-}
-
 int restore_tail_read(struct restore_tail *t, const char *copy,
                       const struct restore_check *check)
 {
     char *dir = mem_printf("%s/member/wal", copy);
-    const struct wal_config config = {.dir = dir,
-                                      .no_fsync = true,
-                                      .no_thread = true,
-                                      .fatal = restore_on_log_failure};
-    const struct wal_replay replay = {restore_tail_on_entry,
-                                      restore_tail_on_hard_state,
-                                      restore_tail_on_snapshot, t};
+    const struct wal_replay replay = {.entry = restore_tail_on_entry, .ctx = t};
     struct wal_identity who;
-    struct wal *w;
+    struct wal_stats stats;
     t->check = check;
-    int err = wal_open(&config, &replay, &who, &w);
-    if (err == 0) {
-        wal_close(w);
-    }
+    int err = restore_read_log(dir, &replay, &who, &stats);
     free(dir);
     return err ? restore_fail(err, "%s", wal_error_text()) : 0;
 }

@@ -157,13 +157,17 @@ static int wal_replay_record(const struct replayer *r,
     const struct wal_replay *to = r->to;
     switch (record->type) {
     case WAL_ENTRY:
-        return to->entry(to->ctx, record->term, record->index,
-                         record->entry_type, record->data);
+        return !to->entry ? 0
+                          : to->entry(to->ctx, record->term, record->index,
+                                      record->entry_type, record->data);
     case WAL_HARD_STATE:
-        return to->hard_state(to->ctx, record->term, record->vote,
-                              record->commit);
+        return !to->hard_state ? 0
+                               : to->hard_state(to->ctx, record->term,
+                                                record->vote, record->commit);
     case WAL_SNAPSHOT:
-        return to->snapshot(to->ctx, record->index, record->term, record->data);
+        return !to->snapshot ? 0
+                             : to->snapshot(to->ctx, record->index,
+                                            record->term, record->data);
     }
     return ERR_CORRUPT;
 }
@@ -529,28 +533,9 @@ int wal_replay_segments(struct wal *w, const struct wal_replay *replay)
 
 /* ---- verifying, while the writer appends ---- */
 
-static int pass_entry(void *ctx, uint64_t term, uint64_t index, uint32_t type,
-                      struct slice data)
-{
-    return 0;
-}
-
-static int pass_hard_state(void *ctx, uint64_t term, uint64_t vote,
-                           uint64_t commit)
-{
-    return 0;
-}
-
-static int pass_snapshot(void *ctx, uint64_t index, uint64_t term,
-                         struct slice conf)
-{
-    return 0;
-}
-
 int wal_verify_segments(struct wal *w, uint64_t frame_end)
 {
-    static const struct wal_replay ignore_all = {pass_entry, pass_hard_state,
-                                                 pass_snapshot, NULL};
+    static const struct wal_replay ignore_all = {0};
     struct replayer r = {.w = w,
                          .to = &ignore_all,
                          .cursor.fd = -1,

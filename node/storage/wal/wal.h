@@ -53,7 +53,7 @@ struct wal_identity {
  * deleted whole, so entries older than the last snapshot may remain, and a
  * snapshot may be older than every entry; the `conf` of a snapshot says whether
  * it replaces the entries before it (enum wal_mark). An error of a callback
- * ends the replay and is returned. */
+ * ends the replay and is returned. Any callback may be NULL. */
 struct wal_replay {
     int (*entry)(void *ctx, uint64_t term, uint64_t index, uint32_t type,
                  struct slice data);
