@@ -113,6 +113,13 @@ size_t mvcc_value_size_of(const struct mvcc_stored *s)
     return size <= MVCC_COMPRESS_SIZE_MAX ? (size_t)size : 0;
 }
 
+uint32_t mvcc_dictionary_of(const struct mvcc_stored *s)
+{
+    return s->is_compressed
+               ? ZSTD_getDictID_fromFrame(s->kv.value.data, s->kv.value.size)
+               : 0;
+}
+
 size_t mvcc_plain_bytes(const struct mvcc_stored *s)
 {
     size_t size = MVCC_SNAPSHOT_OVERHEAD + s->kv.encoded.size;
@@ -143,7 +150,7 @@ int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
     struct slice frame = s->kv.value;
     struct expander *x = mvcc_expander_of_thread();
     size_t size = mvcc_value_size_of(s);
-    uint32_t id = ZSTD_getDictID_fromFrame(frame.data, frame.size);
+    uint32_t id = mvcc_dictionary_of(s);
     ZSTD_DDict *dictionary = id ? mvcc_expander_find(x, txn, t, id) : NULL;
     if (size == 0 || (id && dictionary == NULL) ||
         ZSTD_decompress_usingDDict(

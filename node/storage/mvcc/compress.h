@@ -43,6 +43,8 @@ static inline bool mvcc_compress_gains(size_t plain, size_t stored)
 
 /* The size of the record's plain value, without expanding it. */
 size_t mvcc_value_size_of(const struct mvcc_stored *s);
+/* The id of the dictionary that the record needs; 0: none. */
+uint32_t mvcc_dictionary_of(const struct mvcc_stored *s);
 /* The bytes that the record takes in a full page of an etcd snapshot. */
 size_t mvcc_plain_bytes(const struct mvcc_stored *s);
 /* The plain KeyValue of a verified record. It is borrowed from the record or,
@@ -71,8 +73,8 @@ int mvcc_dictionaries_check(MDB_txn *txn, MDB_dbi state);
  * makes new values use none. */
 int mvcc_dictionary_add(MDB_txn *txn, MDB_dbi state, uint8_t *dictionary,
                         size_t size);
-/* Deletes all but the newest. */
-int mvcc_dictionaries_prune(MDB_txn *txn, MDB_dbi state);
+/* Deletes those with an id below `kept`. */
+int mvcc_dictionaries_prune(MDB_txn *txn, MDB_dbi state, uint32_t kept);
 
 /* ---- writing, within one transaction of the store thread ---- */
 

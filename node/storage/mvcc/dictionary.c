@@ -173,11 +173,11 @@ int mvcc_dictionary_add(MDB_txn *txn, MDB_dbi state, uint8_t *dictionary,
     return err;
 }
 
-int mvcc_dictionaries_prune(MDB_txn *txn, MDB_dbi state)
+int mvcc_dictionaries_prune(MDB_txn *txn, MDB_dbi state, uint32_t kept)
 {
     struct mvcc_dictionaries all;
     int err = mvcc_dictionaries_read(txn, state, &all);
-    for (uint32_t id = all.oldest; err == 0 && id < all.newest; id++) {
+    for (uint32_t id = all.oldest; err == 0 && id < kept; id++) {
         for (int copy = 0; err == 0 && copy < COPIES; copy++) {
             uint8_t key[KEY_SIZE];
             MDB_val k = mvcc_dictionary_key(id, copy, key);

@@ -3,7 +3,10 @@
  * the store thread rewrites rows in place, in steps between its other work:
  *
  *   wait for compactions -> train a dictionary -> rewrite the records with it
- *           -> delete the other dictionaries -> pack the index -> copy
+ *           -> delete the old dictionaries -> pack the index -> copy
+ *
+ * One dictionary cannot hold many kinds of values. So wherever the rewrite
+ * makes records larger, another one is trained for the records that follow.
  *
  * A dictionary consists of pieces of values, so this is what removes deleted
  * ones from the disk. It also converts a store of the old format. Old and new
@@ -24,6 +27,8 @@ enum {
     STEP_ROWS_MAX = 16384,
     STEP_PLAIN_BYTES = 16 << 20,
     STEP_ROOM_BYTES = 16 << 20, /* free disk space that it needs */
+    /* The growth of the records that pays for both copies of a dictionary. */
+    GROWTH_BYTES = 2 * MVCC_DICTIONARY_SIZE_MAX,
 };
 
 /* In KVDB_STATE from the first step until after the copy, which removes the
@@ -43,7 +48,10 @@ struct mvcc_repack {
     uint64_t used_bytes; /* the copy needs this much disk space */
     /* store thread */
     enum repack_phase phase;
-    bool has_dictionary;        /* the new one is not "none" */
+    bool has_dictionary;            /* the new one is not "none" */
+    struct mvcc_dictionaries fresh; /* those that this job has trained */
+    int64_t growth_bytes; /* what the rewrite has added to the last records */
+    int64_t growth_bytes_max;   /* beyond this, a dictionary is trained */
     struct mvcc_rev next, last; /* the records that are left to rewrite */
     struct buf position;        /* see mvcc_index_writer_repack() */
     int err;                    /* why the job has canceled itself */
@@ -63,6 +71,9 @@ static int mvcc_repack_begin(struct mvcc_repack *r, MDB_txn *txn)
         return err;
     }
     err = mvcc_train_anew(txn, &m->tables, &m->compression, &r->has_dictionary);
+    err = err ? err : mvcc_dictionaries_read(txn, m->tables.state, &r->fresh);
+    r->fresh.oldest = r->fresh.newest;
+    r->growth_bytes_max = GROWTH_BYTES;
     if (err == 0 && !kvdb_is_packed(m->db)) {
         err = kvdb_begin_conversion(m->db, txn);
     }
@@ -88,6 +99,25 @@ static bool mvcc_repack_wants(const struct mvcc_block *b)
     return b->is_single;
 }
 
+static bool mvcc_repack_needs_dictionary(const struct mvcc_repack *r)
+{
+    return r->growth_bytes > r->growth_bytes_max &&
+           r->fresh.newest - r->fresh.oldest < MVCC_DICTIONARIES_MAX;
+}
+
+/* The limit doubles after each useless training, which bounds their cost. */
+static int mvcc_repack_train(struct mvcc_repack *r, MDB_txn *txn)
+{
+    bool is_better = false;
+    int err = mvcc_train_ahead(txn, &r->m->tables, &r->m->compression, r->next,
+                               r->fresh.newest, &is_better);
+    r->fresh.newest += is_better;
+    r->has_dictionary |= is_better;
+    r->growth_bytes = 0;
+    r->growth_bytes_max = is_better ? GROWTH_BYTES : 2 * r->growth_bytes_max;
+    return err ? err : ERR_AGAIN;
+}
+
 struct repack_step {
     struct mvcc_records records;
     struct mvcc_block_writer writer;
@@ -96,7 +126,8 @@ struct repack_step {
     uint64_t plain_bytes;
 };
 
-static int mvcc_repack_block(struct repack_step *s, struct mvcc_rev rev)
+static int mvcc_repack_block(struct mvcc_repack *r, struct repack_step *s,
+                             struct mvcc_rev rev)
 {
     struct mvcc_block_writer *w = &s->writer;
     int err = mvcc_block_writer_take(w, rev);
@@ -112,6 +143,9 @@ static int mvcc_repack_block(struct repack_step *s, struct mvcc_rev rev)
         if (err == 0) {
             s->plain_bytes += fresh.kv.encoded.size;
             mvcc_compress(&s->compressor, &fresh);
+            int64_t growth =
+                (int64_t)fresh.kv.value.size - (int64_t)old.kv.value.size;
+            r->growth_bytes = MAX(r->growth_bytes + growth, 0);
             mvcc_block_writer_drop_next(w);
             err = mvcc_block_writer_add(w, &fresh);
         }
@@ -124,6 +158,7 @@ static int mvcc_repack_some_records(struct mvcc_repack *r,
 {
     for (int rows = 0; mvcc_rev_cmp(r->next, r->last) <= 0; rows++) {
         if (rows == STEP_ROWS_MAX || s->plain_bytes >= STEP_PLAIN_BYTES ||
+            mvcc_repack_needs_dictionary(r) ||
             mvcc_flush_is_full(s->writer.pages.bytes)) {
             return ERR_AGAIN;
         }
@@ -133,7 +168,7 @@ static int mvcc_repack_some_records(struct mvcc_repack *r,
         }
         struct mvcc_rev last = s->records.block.last;
         if (r->has_dictionary || mvcc_repack_wants(&s->records.block)) {
-            err = mvcc_repack_block(s, last);
+            err = mvcc_repack_block(r, s, last);
         } else {
             s->plain_bytes += MIN(s->records.block.value.size, MVCC_PAGE_SIZE);
         }
@@ -148,6 +183,9 @@ static int mvcc_repack_some_records(struct mvcc_repack *r,
 static int mvcc_repack_records(struct mvcc_repack *r, MDB_txn *txn)
 {
     struct mvcc *m = r->m;
+    if (mvcc_repack_needs_dictionary(r)) {
+        return mvcc_repack_train(r, txn);
+    }
     struct repack_step s = {
         .compressor = {txn, m->tables.state, &m->compression.rule}};
     int err = mvcc_block_writer_begin(&s.writer, txn, &m->tables, false);
@@ -159,7 +197,7 @@ static int mvcc_repack_records(struct mvcc_repack *r, MDB_txn *txn)
     mvcc_compressor_release(&s.compressor);
     buf_release(&s.expanded);
     if (err == 0) {
-        err = mvcc_dictionaries_prune(txn, m->tables.state);
+        err = mvcc_dictionaries_prune(txn, m->tables.state, r->fresh.oldest);
         r->phase = REPACK_INDEX;
     }
     return err ? err : ERR_AGAIN;

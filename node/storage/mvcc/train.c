@@ -17,6 +17,7 @@ enum {
     SAMPLE_SIZE_MAX = 16 << 10, /* a larger value is truncated */
     SAMPLE_BYTES_PER_BYTE = 16, /* for each byte of the dictionary */
     HELD_OUT_EVERY = 5,         /* such samples judge the result */
+    AHEAD_BYTES = 16 << 20, /* stored bytes that mvcc_train_ahead() samples */
     PROBE_BYTES = 64 << 10,
     INTERVAL_STEP = 4,
     INTERVAL_BYTES_RESTART = 16 << 20, /* if the store has a dictionary */
@@ -39,6 +40,12 @@ struct samples {
 };
 
 /* ---- sampling ---- */
+
+static struct samples mvcc_train_no_samples(void)
+{
+    return (struct samples){.training.bytes = BUF_INIT(SIZE_MAX),
+                            .held_out.bytes = BUF_INIT(SIZE_MAX)};
+}
 
 static void mvcc_train_add(struct samples *s, struct slice value)
 {
@@ -102,24 +109,54 @@ static int mvcc_train_sample_place(struct samples *s, struct mvcc_records *r,
     return err;
 }
 
-/* Damage ends the sampling; it is reported, and must not make a flush fail. */
+/* Samples the records from `from` up to the revision `last`. Damage ends the
+ * sampling; it is reported, and must not make a flush fail. */
 static void mvcc_train_sample_store(struct samples *s, MDB_txn *txn,
-                                    const struct mvcc_tables *t)
+                                    const struct mvcc_tables *t,
+                                    struct mvcc_rev from, int64_t last,
+                                    int places)
 {
     struct mvcc_records r;
     struct buf expanded = BUF_INIT(SIZE_MAX);
     int err = mvcc_records_open(txn, t->rev, &r);
     err = err ? err : mvcc_records_last(&r);
-    int64_t last = r.rev.main;
-    err = err ? err : mvcc_records_seek(&r, (struct mvcc_rev){0, 0});
+    last = MIN(last, r.rev.main);
+    err = err ? err : mvcc_records_seek(&r, from);
     int64_t first = r.rev.main;
     for (int place = 0;
-         err == 0 && 0 <= first && first <= last && place < PLACES; place++) {
+         err == 0 && 0 <= first && r.rev.main <= last && place < places;
+         place++) {
         err = mvcc_train_sample_place(
-            s, &r, first + (last - first) / PLACES * place, t, &expanded);
+            s, &r, first + (last - first) / places * place, t, &expanded);
     }
     mvcc_records_close(&r);
     buf_release(&expanded);
+}
+
+/* The revision up to which the records from `from` on share a dictionary. */
+static int64_t mvcc_train_end_of_run(MDB_txn *txn, const struct mvcc_tables *t,
+                                     struct mvcc_rev from)
+{
+    struct mvcc_records r;
+    struct mvcc_stored s;
+    uint32_t shared = 0;
+    int64_t last = from.main;
+    int err = mvcc_records_open(txn, t->rev, &r);
+    r.reads_ahead = true;
+    err = err ? err : mvcc_records_seek(&r, from);
+    for (size_t bytes = 0;
+         err == 0 && bytes < AHEAD_BYTES && mvcc_records_read(&r, &s) == 0;
+         err = mvcc_records_next(&r)) {
+        uint32_t id = mvcc_dictionary_of(&s);
+        if (id && shared && id != shared) {
+            break;
+        }
+        shared = id ? id : shared;
+        last = s.rev.main;
+        bytes += s.kv.encoded.size;
+    }
+    mvcc_records_close(&r);
+    return last;
 }
 
 /* ---- training ---- */
@@ -177,23 +214,14 @@ static size_t mvcc_train(const struct samples *s, struct slice rival,
                : 0;
 }
 
-/* `delta` NULL: a result is stored even if it is "none". */
+/* Stores a dictionary if it is better than `rival`, and frees the samples. */
 static int mvcc_train_and_store(MDB_txn *txn, const struct mvcc_tables *t,
-                                struct mvcc_compression *c,
-                                const struct mvcc_delta *delta,
+                                struct mvcc_compression *c, struct samples s,
                                 struct slice rival, bool *ret_is_better)
 {
-    struct samples s = {.training.bytes = BUF_INIT(SIZE_MAX),
-                        .held_out.bytes = BUF_INIT(SIZE_MAX)};
-    if (delta) {
-        mvcc_train_sample_delta(&s, delta);
-    }
-    mvcc_train_sample_store(&s, txn, t);
     uint8_t *dictionary = mem_alloc(MVCC_DICTIONARY_SIZE_MAX);
     size_t size = mvcc_train(&s, rival, dictionary);
-    int err = size || !delta
-                  ? mvcc_dictionary_add(txn, t->state, dictionary, size)
-                  : 0;
+    int err = size ? mvcc_dictionary_add(txn, t->state, dictionary, size) : 0;
     if (size) {
         c->rule =
             (struct compress_rule){0}; /* a pause was due to the old one */
@@ -232,7 +260,11 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
         bool is_better;
         c->interval_bytes =
             MIN(INTERVAL_STEP * c->untrained_bytes, INTERVAL_BYTES_MAX);
-        err = mvcc_train_and_store(txn, t, c, delta, newest, &is_better);
+        struct samples s = mvcc_train_no_samples();
+        mvcc_train_sample_delta(&s, delta);
+        mvcc_train_sample_store(&s, txn, t, (struct mvcc_rev){0, 0}, INT64_MAX,
+                                PLACES);
+        err = mvcc_train_and_store(txn, t, c, s, newest, &is_better);
     }
     buf_release(&scratch);
     return err;
@@ -242,6 +274,29 @@ int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,
                     struct mvcc_compression *c, bool *ret_has_dictionary)
 {
     c->interval_bytes = 0;
-    return mvcc_train_and_store(txn, t, c, NULL, slice_of(NULL, 0),
-                                ret_has_dictionary);
+    struct samples s = mvcc_train_no_samples();
+    mvcc_train_sample_store(&s, txn, t, (struct mvcc_rev){0, 0}, INT64_MAX,
+                            2 * PLACES);
+    int err = mvcc_train_and_store(txn, t, c, s, slice_of(NULL, 0),
+                                   ret_has_dictionary);
+    return err || *ret_has_dictionary
+               ? err
+               : mvcc_dictionary_add(txn, t->state, NULL, 0);
+}
+
+int mvcc_train_ahead(MDB_txn *txn, const struct mvcc_tables *t,
+                     struct mvcc_compression *c, struct mvcc_rev from,
+                     uint32_t rival_id, bool *ret_is_better)
+{
+    struct buf scratch = BUF_INIT(SIZE_MAX);
+    struct slice rival;
+    int err = mvcc_dictionary_get(txn, t->state, rival_id, &scratch, &rival);
+    if (err == 0) {
+        struct samples s = mvcc_train_no_samples();
+        mvcc_train_sample_store(
+            &s, txn, t, from, mvcc_train_end_of_run(txn, t, from), 2 * PLACES);
+        err = mvcc_train_and_store(txn, t, c, s, rival, ret_is_better);
+    }
+    buf_release(&scratch);
+    return err;
 }

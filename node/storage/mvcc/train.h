@@ -14,8 +14,7 @@ struct mvcc_compression {
     struct compress_rule rule;
     uint64_t untrained_bytes; /* flushed since the last training */
     uint64_t interval_bytes;  /* the next one follows after so many */
-    bool is_replacing;        /* repack.c is moving all records to the newest
-                                 dictionary */
+    bool is_replacing;        /* repack.c is replacing the dictionaries */
 };
 
 /* Tests lower it. No dictionary is trained on fewer bytes of samples. */
@@ -30,5 +29,10 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
  * "none" if these do not compress. */
 int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,
                     struct mvcc_compression *c, bool *ret_has_dictionary);
+/* Trains a dictionary for the next records from `from` on, and stores it if it
+ * is clearly better than the one with `rival_id`. ERR_CORRUPT. */
+int mvcc_train_ahead(MDB_txn *txn, const struct mvcc_tables *t,
+                     struct mvcc_compression *c, struct mvcc_rev from,
+                     uint32_t rival_id, bool *ret_is_better);
 
 #endif

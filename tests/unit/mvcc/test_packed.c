@@ -608,6 +608,43 @@ static void new_kind_of_values_gets_a_dictionary(void **state)
     fixture_close(&f);
 }
 
+/* Values of one kind share their parts, which nearly fill a dictionary. */
+static struct slice value_of_kind(uint64_t kind, uint64_t seed)
+{
+    enum { PARTS = 200, PART_BYTES = 200 };
+    static uint8_t value[10 * PART_BYTES];
+    struct rng rng = {seed};
+    for (size_t at = 0; at < sizeof value; at += PART_BYTES) {
+        uint64_t part = kind * PARTS + rng_below(&rng, PARTS);
+        memcpy(value + at, noise_of(part, PART_BYTES).data, PART_BYTES);
+    }
+    return slice_of(value, sizeof value);
+}
+
+static void defragmentation_keeps_each_kind_compressed(void **state)
+{
+    enum { KINDS = 3, COUNT = 3000 };
+    struct fixture f;
+    struct mvcc_kv kv;
+    fixture_new_stepped(&f);
+    for (uint64_t n = 0; n < KINDS * COUNT; n++) {
+        put(&f, key_of((int)n), value_of_kind(n / COUNT, n));
+        if (n % COUNT == COUNT - 1) {
+            f.m->compression.interval_bytes = 1;
+            assert_int_equal(fixture_flush(&f), 0);
+        }
+    }
+    uint64_t before = stats_of(&f).used_bytes;
+    defragment(&f);
+    assert_in_range(stats_of(&f).used_bytes, 0, before * 5 / 4);
+    fixture_reopen(&f);
+    for (uint64_t n = 0; n < KINDS * COUNT; n += 7) {
+        assert_int_equal(mvcc_get(f.m, key_of((int)n), &kv), 0);
+        assert_true(slice_eq(kv.value, value_of_kind(n / COUNT, n)));
+    }
+    fixture_close(&f);
+}
+
 /* Changes a byte of the first intact copy of the dictionary. */
 static void damage_dictionary(struct fixture *f, size_t percent)
 {
@@ -709,6 +746,7 @@ int main(void)
         cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
         cmocka_unit_test(new_kind_of_values_gets_a_dictionary),
+        cmocka_unit_test(defragmentation_keeps_each_kind_compressed),
         cmocka_unit_test(damaged_dictionary_gives_no_wrong_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
