@@ -44,7 +44,7 @@ uint64_t api_store_bytes(const struct api *a)
 {
     struct kvdb_stats stats;
     kvdb_get_stats(*a->db, &stats);
-    uint64_t free_bytes = stats.size_bytes - stats.size_in_use_bytes;
+    uint64_t free_bytes = stats.filled_free_bytes;
     uint64_t most = api_now_ms(a) < a->growing_until_ms ? stats.filled_bytes / 2
                                                         : stats.filled_bytes;
     if (!api_quota_has_tenants(a) ||

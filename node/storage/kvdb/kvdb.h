@@ -251,9 +251,11 @@ struct kvdb_stats {
      * and never less than the records take uncompressed, so that the quota also
      * bounds a snapshot. */
     uint64_t size_bytes, size_in_use_bytes;
-    /* size_bytes without the size of an empty store; the quota limits it. */
+    /* What the quota limits: size_bytes without the size of an empty store and
+     * without some of the free pages. */
     uint64_t filled_bytes;
-    uint64_t map_bytes; /* the file cannot grow beyond this */
+    uint64_t filled_free_bytes; /* the part of it that is due to free pages */
+    uint64_t map_bytes;         /* the file cannot grow beyond this */
     uint64_t commit_count;
     uint64_t commit_ns_total;
     uint64_t staged_bytes;

@@ -132,12 +132,16 @@ static void kvdb_size_compute(struct kvdb *db)
         kvdb_size_of_index(db, s->used_bytes - MIN(empty, s->used_bytes));
     /* Rewriting the index frees up to as many pages as it has. */
     uint64_t freed = MIN(file - s->used_bytes, index);
-    s->size_bytes = MAX(kvdb_size_counted(db, file, index + freed, exempt),
-                        row.plain_bytes);
+    uint64_t counted = MAX(kvdb_size_counted(db, file, index + freed, exempt),
+                           row.plain_bytes);
     s->size_in_use_bytes = MAX(
         kvdb_size_counted(db, s->used_bytes, index, exempt), row.plain_bytes);
-    s->filled_bytes =
-        MAX(s->size_bytes - MIN(empty, s->size_bytes), row.plain_bytes);
+    s->filled_bytes = MAX(counted - MIN(empty, counted), row.plain_bytes);
+    s->filled_free_bytes = counted - MIN(s->size_in_use_bytes, counted);
+    /* Clients take the difference of the two sizes for what a defragmentation
+     * would free. So the size stays as high as free pages account for. */
+    uint64_t with_free = s->size_in_use_bytes + file - s->used_bytes;
+    s->size_bytes = MAX(counted, MIN(s->size_bytes, with_free));
 }
 
 /* The sizes are computed once for each renewal of the transaction, because

@@ -484,6 +484,25 @@ static void quota_counts_uncompressed_records(void **state)
     fixture_close(&f);
 }
 
+/* Maintenance jobs defragment if the two sizes differ enough. */
+static void compaction_reports_the_freed_pages(void **state)
+{
+    struct fixture f;
+    fixture_new_stepped(&f);
+    for (uint64_t n = 0; n < 100; n++) {
+        put(&f, key_of(1), noise_of(n, 40000));
+    }
+    assert_int_equal(fixture_flush(&f), 0);
+    struct kvdb_stats before = stats_of(&f);
+    assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+    assert_int_equal(stats_of(&f).size_bytes, before.size_bytes);
+    assert_true(stats_of(&f).size_in_use_bytes < 200000);
+    assert_true(stats_of(&f).filled_bytes < before.filled_bytes * 3 / 4);
+    defragment(&f);
+    assert_true(stats_of(&f).size_bytes < 200000);
+    fixture_close(&f);
+}
+
 /* A registry of services. etcd 3.7 takes 120 bytes for each of these records.
  */
 static void quota_does_not_count_the_index(void **state)
@@ -742,6 +761,7 @@ int main(void)
         cmocka_unit_test(updates_do_not_use_up_the_quota),
         cmocka_unit_test(hexadecimal_values_are_compressed),
         cmocka_unit_test(quota_counts_uncompressed_records),
+        cmocka_unit_test(compaction_reports_the_freed_pages),
         cmocka_unit_test(quota_does_not_count_the_index),
         cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
