@@ -158,6 +158,7 @@ static void on_db(void *ctx)
         return; /* closed by a callback of kvdb_poll() */
     }
     node_measure_store(n);
+    node_space_after_commit(n);
 }
 
 /* ---- start and stop ---- */

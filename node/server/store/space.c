@@ -2,6 +2,10 @@
  * Returns free space of the store to the file system by defragmenting it
  * whenever most of the file is free. The store is copied in slices, with pauses
  * between them that leave the disk to other work.
+ *
+ * A defragmentation also protects the quota from a slow snapshot, whose read
+ * transaction keeps freed pages from being reused. The snapshot continues to
+ * read the old file, which stops growing, and writes continue in the new one.
  */
 #include <stdio.h>
 
@@ -94,6 +98,39 @@ static void space_check(void *ctx)
         s->file_bytes = now.file_bytes;
         kvdb_defragment_slowly(n->store.db, space_on_pause,
                                space_on_defragmented, n);
+    }
+}
+
+static void space_on_unpinned(void *ctx, int err)
+{
+    struct node *n = ctx;
+    if (n->store.db) {
+        kvdb_rewrite_end(n->store.db);
+    }
+    space_on_defragmented(n, err);
+}
+
+void node_space_after_commit(struct node *n)
+{
+    uint64_t quota = config_quota_bytes(n->config);
+    struct kvdb_stats now;
+    if (n->space == NULL || n->space->skip_checks || n->stopping ||
+        quota == 0 || n->store.mvcc == NULL ||
+        !mvcc_snapshot_grows_file(n->store.mvcc)) {
+        return;
+    }
+    kvdb_get_stats(n->store.db, &now);
+    /* The copy starts when free pages take more of the quota than is left. They
+     * do not count while it runs, so writes continue and no second one starts.
+     */
+    uint64_t filled = now.filled_bytes + mvcc_delta_plain_bytes(n->store.mvcc);
+    if (now.filled_free_bytes && filled + now.filled_free_bytes > quota) {
+        log_info("defragmenting the store, because a slow snapshot keeps its "
+                 "free pages from being reused",
+                 LOG_UINT("free-bytes", now.file_bytes - now.used_bytes));
+        n->space->file_bytes = now.file_bytes;
+        kvdb_rewrite_begin(n->store.db);
+        kvdb_defragment(n->store.db, space_on_unpinned, n);
     }
 }
 

@@ -10,5 +10,7 @@ int node_defragment_first(struct node *n);
 
 /* Defragments the store whenever most of its file is free. */
 void node_space_start(struct node *n);
+/* Defragments it before an open snapshot makes it grow to its quota. */
+void node_space_after_commit(struct node *n);
 
 #endif

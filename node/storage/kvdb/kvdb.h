@@ -268,9 +268,9 @@ int kvdb_add_plain_bytes(const struct kvdb *db, MDB_txn *txn, int64_t change);
  * size_bytes. So what fitted the quota before still does. */
 int kvdb_exempt_excess(const struct kvdb *db, MDB_txn *txn,
                        const struct kvdb_stats *now, uint64_t source_bytes);
-/* Loop thread: between these calls, which may nest, rows are rewritten for a
- * defragmentation. Free pages, of which this adds many, do not count towards
- * size_bytes. */
+/* Loop thread: between these calls, which may nest, free pages do not count
+ * towards the sizes, because a defragmentation is about to remove them. Its
+ * rewrite of the rows adds many. */
 void kvdb_rewrite_begin(struct kvdb *db);
 void kvdb_rewrite_end(struct kvdb *db);
 /* Any thread: 0 if the disk has room for `bytes`; ERR_NO_SPACE, ERR_IO. */

@@ -123,7 +123,8 @@ struct mvcc {
     struct mvcc_hash kept[MVCC_HASHES_KEPT]; /* newest first */
     uint32_t kept_count;
 
-    struct list repacks; /* struct mvcc_repack; the first one runs */
+    struct list snapshots; /* struct mvcc_snapshot; they may outlive this */
+    struct list repacks;   /* struct mvcc_repack; the first one runs */
     struct mvcc_compression compression; /* store thread */
 
     struct mvcc_stats stats;

@@ -317,7 +317,7 @@ void mvcc_defragment(struct mvcc *m, void (*done)(void *ctx, int err),
 
 /* Opens a snapshot of the whole store: flushes, then calls `ready` on the loop.
  * The snapshot has its own read transaction; any one thread may read it, and
- * then has to close it. */
+ * the loop then has to close it. */
 struct mvcc_snapshot;
 void mvcc_snapshot_open(struct mvcc *m,
                         void (*ready)(void *ctx, struct mvcc_snapshot *snapshot,
@@ -334,6 +334,9 @@ void mvcc_snapshot_skip_damaged(struct mvcc_snapshot *snapshot,
                                 void *ctx);
 uint64_t mvcc_snapshot_index(const struct mvcc_snapshot *snapshot);
 uint64_t mvcc_snapshot_term(const struct mvcc_snapshot *snapshot);
+/* Whether the store's file has grown while a snapshot, which is still open,
+ * keeps its free pages from being reused. */
+bool mvcc_snapshot_grows_file(struct mvcc *m);
 void mvcc_snapshot_close(struct mvcc_snapshot *snapshot);
 
 struct mvcc_install {

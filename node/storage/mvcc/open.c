@@ -75,6 +75,7 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     list_init(&m->compactions);
     list_init(&m->hashes);
     list_init(&m->repacks);
+    list_init(&m->snapshots);
     mvcc_tables_init(&m->tables, m->db);
     int64_t scheduled;
     int err = read_state(m, &scheduled);
@@ -124,6 +125,7 @@ void mvcc_close(struct mvcc *m)
     mvcc_compact_close(m);
     mvcc_hash_close(m);
     mvcc_repack_close(m);
+    list_remove(&m->snapshots);
     mvcc_open_release(m);
 }
 

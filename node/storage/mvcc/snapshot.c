@@ -31,6 +31,8 @@ enum {
 };
 
 struct mvcc_snapshot {
+    struct list link;    /* in m->snapshots, while both are open */
+    uint64_t file_bytes; /* the size of the store's file when it was opened */
     struct kvdb_job job;
     struct mvcc *m;
     void (*ready)(void *ctx, struct mvcc_snapshot *snapshot, int err);
@@ -173,6 +175,11 @@ static void finish_snapshot_open(struct mvcc_snapshot *snapshot, int err)
     if (err != 0) {
         mvcc_snapshot_close(snapshot);
         snapshot = NULL;
+    } else {
+        struct kvdb_stats stats;
+        kvdb_get_stats(snapshot->m->db, &stats);
+        snapshot->file_bytes = stats.file_bytes;
+        list_append(&snapshot->m->snapshots, &snapshot->link);
     }
     ready(ctx, snapshot, err);
 }
@@ -211,6 +218,7 @@ void mvcc_snapshot_open(struct mvcc *m,
         .tables = m->tables,
         .bucket = -1,
     };
+    list_init(&snapshot->link);
     snapshot->source.ctx = snapshot;
     for (int i = 0; i < BUCKET_COUNT; i++) {
         snapshot->dbi[i] = kvdb_dbi(m->db, buckets[i].table);
@@ -243,12 +251,28 @@ uint64_t mvcc_snapshot_term(const struct mvcc_snapshot *snapshot)
     return snapshot->state.term;
 }
 
+bool mvcc_snapshot_grows_file(struct mvcc *m)
+{
+    list_each(it, safe, &m->snapshots)
+    {
+        struct mvcc_snapshot *s = container_of(it, struct mvcc_snapshot, link);
+        struct kvdb_stats stats;
+        kvdb_get_stats(m->db, &stats);
+        if (mdb_txn_env(s->txn) == mdb_txn_env(kvdb_reader(m->db)) &&
+            stats.file_bytes > s->file_bytes) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void mvcc_snapshot_close(struct mvcc_snapshot *snapshot)
 {
     if (snapshot == NULL) {
         return;
     }
     mvcc_records_close(&snapshot->records);
+    list_remove(&snapshot->link);
     buf_release(&snapshot->expanded);
     if (snapshot->txn) {
         mdb_txn_abort(snapshot->txn);

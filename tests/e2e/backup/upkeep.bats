@@ -123,6 +123,25 @@ empty_store() { # FILE [COMMAND, while it is full]
     is kept "$(ctl get small --print-value-only)"
 }
 
+@test "a stalled snapshot does not fill the quota, and stays valid" {
+    local i fd saver
+    cluster_init 1 --quota-backend-bytes 50000000
+    cluster_start
+    head -c 1000000 /dev/urandom >"$DIR/value"
+    for i in {1..30}; do ctl put "big/$i" <"$DIR/value" >/dev/null; done
+    exec {fd}< <(ctl snapshot save - 3>&-)
+    saver=$!
+    dd bs=1 count=1 status=none <&"$fd" >"$DIR/saved.db"
+    for i in {1..60}; do
+        ctl put big/1 <"$DIR/value" >/dev/null
+        ((i % 5)) || ctl compact --physical $((31 + i))
+    done
+    cat <&"$fd" >>"$DIR/saved.db"
+    wait "$saver"
+    is 31 "$("$COFRECTL" snapshot status "$DIR/saved.db" -w json | jq .revision)"
+    is 1 "$(grep -c 'because a slow snapshot' "$DIR/1.log")"
+}
+
 leave_little() {
     local room
     room=$(df --output=avail -B 1M "$ROOM" | tail -n1)
