@@ -76,6 +76,8 @@ int restore_tail_read(struct restore_tail *t, const char *copy,
                       const struct restore_check *check);
 
 /* ---- repair_history.c ---- */
+/* A snapshot lacks the epochs, which show what another branch has written. */
+int restore_copy_epochs(const char *old_path, const char *fresh_path);
 /* Keeps the next start from continuing the member's history. */
 int restore_end_history(const char *copy, int64_t revision, bool has_peers);
 

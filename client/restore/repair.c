@@ -290,6 +290,7 @@ int restore_repair(const char *copy,
     if (err == 0 && losses.count) {
         err = restore_repair_settle(store, fresh, &losses, &tail);
     }
+    err = err ? err : restore_copy_epochs(store, fresh);
     err = err ? err : restore_repair_replace(fresh, store);
     err = err ? err : restore_check(copy, &check);
     if (err == 0 && losses.count) {

@@ -1,4 +1,5 @@
-/* Records in the state file that a repair has changed the member's data. */
+/* The lineage of a repaired store: its old epochs, and a new history if its
+ * data has changed. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +10,31 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "internal.h"
+#include "kvdb/kvdb.h"
 #include "lifecycle/lifecycle.h"
+
+int restore_copy_epochs(const char *old_path, const char *fresh_path)
+{
+    const struct slice key = slice_str(LINEAGE_ROW);
+    struct kvdb *old = NULL, *fresh;
+    struct slice row;
+    int err = kvdb_open(
+        &(struct kvdb_config){.path = old_path, .no_fsync = true}, &old);
+    /* A store also works without the row, which may be the damaged one. */
+    if (err == 0 && kvdb_get(old, KVDB_STATE, key, &row) == 0 &&
+        lineage_decode(row, &(struct lineage){0}) == 0) {
+        err = kvdb_open(
+            &(struct kvdb_config){.path = fresh_path, .no_fsync = true},
+            &fresh);
+        if (err == 0) {
+            kvdb_stage_put(fresh, KVDB_STATE, key, row);
+            err = kvdb_close_edited(fresh, fresh_path);
+        }
+    }
+    kvdb_close(old);
+    return err ? restore_fail(err, "cannot copy the epochs: %s", err_text(err))
+               : 0;
+}
 
 /* In these phases, a start with the operator's usual flags serves nothing from
  * this store. */

@@ -26,6 +26,9 @@
 #include "base/buf.h"
 #include "base/bytes.h"
 
+/* The row of the store's state table that has the encoded lineage. */
+#define LINEAGE_ROW "lineage"
+
 /* The ids of cluster and members derive from URLs and token, so they repeat. A
  * bootstrap, a restore and a forced recovery each begin a history with an id of
  * its own, which outlasts the bounded list of epochs. */

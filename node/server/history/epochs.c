@@ -6,8 +6,6 @@
 #include "limit/limit.h"
 #include "server/member/node.h"
 
-#define LINEAGE_ROW "lineage"
-
 /* A restored store begins in this term, which never has a leader. */
 enum { RESTORE_TERM = 1 };
 

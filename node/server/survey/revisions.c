@@ -34,8 +34,8 @@ static bool revisions_is_judge(const struct node *n)
            !apply_alarm_active(n->store.apply, PB__ALARM_TYPE__CORRUPT);
 }
 
-/* A member on another branch differs too, but is replaced automatically. A
- * repaired store has no epochs. */
+/* A member on another branch differs too, but is replaced automatically. An
+ * older `store repair` drops the epochs. */
 static bool revisions_has_same_log(struct node *n, const Pbf__Report *r)
 {
     return r->leader == n->id && r->applied_term == replica_term(n->replica) &&
