@@ -88,6 +88,8 @@ void node_fit_log(struct node *n)
         n->short_log_until_ms = now_ms + SHORT_MS;
     }
     bool is_capped = now_ms < n->short_log_until_ms || n->members.count == 1;
-    uint64_t cap = u->max > CAP_BYTES_MIN ? (uint64_t)u->max : CAP_BYTES_MIN;
+    uint64_t cap = u->max > CAP_BYTES_MIN || n->members.count == 1
+                       ? (uint64_t)u->max
+                       : CAP_BYTES_MIN;
     raft_cap_log(replica_raft(n->replica), is_capped ? cap : 0);
 }

@@ -193,7 +193,6 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     struct api_limit_stats limits;
     api_get_limit_stats(n->api, &limits);
     r->nearly_full_prefixes = limits.nearly_full_count;
-    r->entry_memory_bytes = api_entry_memory_max(n->api);
     r->recent_refusals =
         refusal_recent_count(&n->unread.refusals, clock_rough_ms());
 }
@@ -392,7 +391,13 @@ void node_report_answer(struct node *n, struct peer_request *rq)
     struct arena arena;
     struct buf body = BUF_INIT(SIZE_MAX);
     arena_init(&arena);
-    report_append_packed(report_own(n, &arena), &body);
+    Pbf__Report *r = report_own(n, &arena);
+    /* Only peers need this, and measuring it may return freed memory to the
+     * system. */
+    if (report_has_store(n)) {
+        r->entry_memory_bytes = api_entry_memory_max(n->api);
+    }
+    report_append_packed(r, &body);
     peer_answer(rq, 200, "application/protobuf", buf_slice(&body));
     buf_release(&body);
     arena_release(&arena);
