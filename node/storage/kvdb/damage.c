@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "internal.h"
@@ -17,6 +18,7 @@ enum { NOTHING, BEING_NOTED, NOTED };
 static struct {
     atomic_int state;
     struct kvdb_damage first;
+    MDB_env *_Atomic env;   /* owns the map */
     atomic_uintptr_t start; /* address of the file's first byte */
     atomic_size_t size;
     atomic_size_t page_size;
@@ -53,9 +55,17 @@ void kvdb_note_map(MDB_txn *txn, const void *row)
     mdb_env_info(mdb_txn_env(txn), &info);
     mdb_env_stat(mdb_txn_env(txn), &stat);
     atomic_store(&found.size, 0);
+    atomic_store(&found.env, mdb_txn_env(txn));
     atomic_store(&found.page_size, stat.ms_psize);
     atomic_store(&found.start, start_of_map((uintptr_t)row));
     atomic_store(&found.size, atomic_load(&found.start) ? info.me_mapsize : 0);
+}
+
+void kvdb_forget_map(MDB_env *env)
+{
+    if (atomic_load(&found.env) == env) {
+        atomic_store(&found.size, 0);
+    }
 }
 
 bool kvdb_find_place(const void *address, uint64_t *ret_offset)
@@ -80,6 +90,28 @@ bool kvdb_is_in_place(const void *row)
     size_t in_page = offset & (atomic_load(&found.page_size) - 1);
     memcpy(&number, (const uint8_t *)row - in_page, sizeof number);
     return number * atomic_load(&found.page_size) == offset - in_page;
+}
+
+int kvdb_check_large_row(MDB_val value)
+{
+    enum { OVERFLOW_FLAG = 4 };
+    struct {
+        size_t number;
+        uint16_t unused, flags;
+        uint32_t count;
+    } head; /* of the first of the value's pages */
+    uint64_t offset;
+    size_t page_size = atomic_load(&found.page_size);
+    if (!kvdb_find_place(value.mv_data, &offset) ||
+        offset % page_size != sizeof head) {
+        return 0;
+    }
+    memcpy(&head, (const uint8_t *)value.mv_data - sizeof head, sizeof head);
+    return head.number == offset / page_size && head.flags == OVERFLOW_FLAG &&
+                   head.count == howmany(sizeof head + value.mv_size, page_size)
+               ? 0
+               : kvdb_note_damage(value.mv_data,
+                                  "a page has an invalid header");
 }
 
 int kvdb_note_damage(const void *place, const char *format, ...)

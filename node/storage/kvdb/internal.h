@@ -122,6 +122,8 @@ int kvdb_compare_revisions(const MDB_val *wanted, const MDB_val *stored);
 /* damage.c: finds the address of the map, which has `row`, a row that `txn` has
  * read. */
 void kvdb_note_map(MDB_txn *txn, const void *row);
+/* Before an environment is closed, since its addresses may then be reused. */
+void kvdb_forget_map(MDB_env *env);
 /* Called for a failed assertion of LMDB. Leaves kvdb_try() if this thread is in
  * it; otherwise returns. */
 void kvdb_try_abort(const char *text);

@@ -322,6 +322,10 @@ bool kvdb_find_place(const void *address, uint64_t *ret_offset);
  * written it to a wrong one. Also true if that is unknown, as for pages that a
  * transaction is changing. Not for rows larger than half a page. */
 bool kvdb_is_in_place(const void *row);
+/* To be called before a row is deleted. If its value has pages of its own, LMDB
+ * frees whichever pages their header names, even those of other rows. Not for
+ * rows that are overwritten, which may have spare pages. ERR_CORRUPT. */
+int kvdb_check_large_row(MDB_val value);
 
 /* Calls `read`, in which a failed assertion of LMDB, caused by a damaged page,
  * returns ERR_CORRUPT instead of terminating the process. `read` must not write

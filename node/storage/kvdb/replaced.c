@@ -52,6 +52,7 @@ void kvdb_close_env(MDB_env *env, const char *path)
         mdb_env_set_userctx(env, NULL); /* struct kvdb will be freed */
         defer_close(env, path);
     } else {
+        kvdb_forget_map(env);
         mdb_env_close(env);
     }
 }
@@ -64,6 +65,7 @@ uint32_t kvdb_sweep(void)
         if (kvdb_is_read(replaced.envs[i])) {
             replaced.envs[kept++] = replaced.envs[i];
         } else {
+            kvdb_forget_map(replaced.envs[i]);
             mdb_env_close(replaced.envs[i]);
         }
     }

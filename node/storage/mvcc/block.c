@@ -206,6 +206,17 @@ static bool mvcc_block_recover(MDB_val key, MDB_val value,
     return false;
 }
 
+int mvcc_block_open_or_recover(MDB_val key, MDB_val value,
+                               struct mvcc_block *ret_block)
+{
+    struct mvcc_block *b = ret_block;
+    int err = mvcc_block_open(key, value, b);
+    bool is_plausible = err == 0 && !b->is_single &&
+                        mvcc_block_record(b, 0).data ==
+                            b->value.data + mvcc_block_entry_at(b, b->count);
+    return is_plausible || mvcc_block_recover(key, value, b) ? 0 : err;
+}
+
 /* ---- the table ---- */
 
 int mvcc_records_open(MDB_txn *txn, MDB_dbi table, struct mvcc_records *ret)
@@ -222,7 +233,7 @@ void mvcc_records_close(struct mvcc_records *r)
     }
 }
 
-static void mvcc_records_move(struct mvcc_records *r, uint32_t number)
+void mvcc_records_move(struct mvcc_records *r, uint32_t number)
 {
     r->number = number;
     r->rev = mvcc_block_rev(&r->block, number);

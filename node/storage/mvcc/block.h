@@ -52,6 +52,9 @@ struct mvcc_block {
 /* ERR_CORRUPT, in all functions of this file, is also reported to
  * kvdb_note_damage(). */
 int mvcc_block_open(MDB_val key, MDB_val value, struct mvcc_block *ret_block);
+/* The same, but a damaged head is derived from the rest of the block. */
+int mvcc_block_open_or_recover(MDB_val key, MDB_val value,
+                               struct mvcc_block *ret_block);
 /* The revision and the bytes of a record, unverified. The bytes are empty if
  * the offsets are invalid. */
 struct mvcc_rev mvcc_block_rev(const struct mvcc_block *b, uint32_t number);
@@ -90,6 +93,8 @@ struct mvcc_records {
 int mvcc_records_open(MDB_txn *txn, MDB_dbi table, struct mvcc_records *ret);
 /* All zeros is fine. */
 void mvcc_records_close(struct mvcc_records *r);
+/* Moves within the current block. */
+void mvcc_records_move(struct mvcc_records *r, uint32_t number);
 /* Moves to the first record at or after `rev`. */
 int mvcc_records_seek(struct mvcc_records *r, struct mvcc_rev rev);
 /* Moves to the next record; after mvcc_records_open(), to the first. It also

@@ -283,7 +283,9 @@ static int mvcc_block_seek(struct mvcc_block_writer *w, struct mvcc_rev rev,
     mvcc_rev_encode(rev.main, rev.sub, key);
     MDB_val k = {sizeof key, key}, v;
     int err = kvdb_err(mdb_cursor_get(w->cursor, &k, &v, MDB_SET_RANGE));
-    return err ? err : mvcc_block_open(k, v, ret_block);
+    return err            ? err
+           : w->is_packed ? mvcc_block_open_or_recover(k, v, ret_block)
+                          : mvcc_block_open(k, v, ret_block);
 }
 
 /* The records get new rows, so wrong entries would bring the table out of
@@ -321,6 +323,7 @@ static int mvcc_block_take_found(struct mvcc_block_writer *w,
     struct mvcc_rev gathered = w->count ? w->gathered[w->count - 1].rev : floor;
     bool has_gap = mvcc_rev_cmp(gathered, floor) < 0;
     int err = mvcc_block_check_entries(&b, has_gap ? floor : gathered);
+    err = err ? err : kvdb_check_large_row(kvdb_val(b.value));
     if (err) {
         return err;
     }
@@ -346,6 +349,17 @@ int mvcc_block_writer_take(struct mvcc_block_writer *w, struct mvcc_rev rev)
 static int mvcc_block_delete(struct mvcc_block_writer *w,
                              const struct mvcc_block *b)
 {
+    struct mvcc_stored s;
+    int err = kvdb_check_large_row(kvdb_val(b->value));
+    /* A destroyed block looks like a single record, but may have had current
+     * values too. It stays, so that a repair reports them. */
+    if (b->is_single && (err || w->is_packed) &&
+        mvcc_stored_decode(b->last, b->value, &s) != 0) {
+        return ERR_NOT_FOUND;
+    }
+    if (err) {
+        return err;
+    }
     if (!b->is_single) {
         w->plain_change -= mvcc_block_plain_bytes(b, 0);
     }

@@ -24,10 +24,12 @@ extern size_t mvcc_compact_batch_max;
 struct mvcc_compact_entry {
     struct slice key;
     struct mvcc_rev rev;
+    bool tombstone;
 };
 
 struct mvcc_compact_walk {
     const struct mvcc_tables *tables;
+    bool has_checked_index;
     int64_t revision;
     struct mvcc_rev next; /* next record to read */
     bool is_reading;      /* the batch is not complete */

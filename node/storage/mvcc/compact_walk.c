@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "block_writer.h"
 #include "compact.h"
+#include "index.h"
 #include "index_writer.h"
 
 /* Deletions in one page cost one copy of the page if they are in the same
@@ -96,8 +97,8 @@ static int mvcc_compact_walk_read_record(struct mvcc_compact_walk *w,
     }
     w->next = (struct mvcc_rev){s.rev.main, s.rev.sub + 1};
     if (s.kv.key.size) {
-        w->entries[w->entry_count++] =
-            (struct mvcc_compact_entry){arena_slice(&w->keys, s.kv.key), s.rev};
+        w->entries[w->entry_count++] = (struct mvcc_compact_entry){
+            arena_slice(&w->keys, s.kv.key), s.rev, s.tombstone};
     }
     return 0;
 }
@@ -259,6 +260,12 @@ static int mvcc_compact_walk_index_key(struct step *s, size_t first, size_t end)
         bool drop = kept.tombstone && kept.main < w->revision;
         struct mvcc_rev rev = {kept.main, kept.sub};
         err = delete_versions(s, &row, &t, drop ? NULL : &rev);
+    } else if (err == ERR_NOT_FOUND && !t.end[-1].tombstone &&
+               !w->has_checked_index) {
+        /* Either a crash has left the record and a later batch has its
+         * tombstone, or it is a current value whose key is hidden by damage. */
+        w->has_checked_index = true;
+        err = mvcc_index_check_rows(s->txn, w->tables->index);
     }
     if (err == 0 || err == ERR_NOT_FOUND) {
         for (; t.next < t.end; t.next++) {

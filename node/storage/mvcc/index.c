@@ -205,6 +205,33 @@ static int mvcc_index_check_gap(MDB_cursor *cursor, MDB_val row, int rc,
     return check_neighbour(last, data, is_before);
 }
 
+int mvcc_index_check_rows(MDB_txn *txn, MDB_dbi index)
+{
+    MDB_cursor *cursor;
+    MDB_stat stat;
+    MDB_val row, data;
+    struct slice before = slice_of("", 0);
+    size_t count = 0;
+    int rc = mdb_stat(txn, index, &stat);
+    rc = rc ? rc : mdb_cursor_open(txn, index, &cursor);
+    if (rc != 0) {
+        return kvdb_err(rc);
+    }
+    while ((rc = mdb_cursor_get(cursor, &row, &data, MDB_NEXT)) == 0) {
+        int order = slice_cmp(before, kvdb_slice(row));
+        if (order > 0 || (order == 0 && mvcc_is_pack(data))) {
+            break;
+        }
+        before = kvdb_slice(row);
+        count++;
+    }
+    mdb_cursor_close(cursor);
+    return rc == MDB_NOTFOUND && count == stat.ms_entries
+               ? 0
+               : kvdb_note_damage(
+                     NULL, "rows of the index are missing or out of order");
+}
+
 /* Whether both addresses are certainly in one page, whatever its size is. */
 static bool is_near(const uint8_t *a, const uint8_t *b)
 {

@@ -77,4 +77,7 @@ int mvcc_index_find(struct mvcc_index *x, struct slice key, int64_t revision,
 int mvcc_index_row(MDB_cursor *cursor, MDB_val row, int64_t revision,
                    struct mvcc_version *ret_version);
 
+/* Reads all rows to verify that no damaged page hides any. ERR_CORRUPT. */
+int mvcc_index_check_rows(MDB_txn *txn, MDB_dbi index);
+
 #endif
