@@ -126,9 +126,11 @@ static void run_repair(struct cli *x, int argc, char **argv)
                  "the process; restore a backup");
     }
     if (r.err) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "cannot repair the store: %s; restore a backup",
-                 store_name_directory(x, r.why, copy, argv[0]));
+        cli_exit(CLI_EXIT_ERROR, "cannot repair the store: %s; %s",
+                 store_name_directory(x, r.why, copy, argv[0]),
+                 r.err == ERR_NO_SPACE
+                     ? "free up space, or choose another disk with --to"
+                     : "restore a backup");
     }
     if (rename(copy, to) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s", to, strerror(errno));

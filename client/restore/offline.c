@@ -44,8 +44,8 @@ int restore_store_open(const char *path, bool only_snapshots,
     if (err) {
         return restore_fail(err, "%s", kvdb_error_text());
     }
-    const struct mvcc_config mc = {.db = s.db,
-                                   .only_snapshots = only_snapshots};
+    const struct mvcc_config mc = {
+        .db = s.db, .only_snapshots = only_snapshots, .is_copy = true};
     err = mvcc_open(&mc, &s.mvcc);
     if (err) {
         kvdb_close(s.db);

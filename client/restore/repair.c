@@ -34,6 +34,8 @@ struct losses {
     size_t count, capacity;
     bool is_complete; /* set before the records are read a second time */
     int64_t revision;
+    /* The applied index and term. Their copy in a snapshot has no checksum. */
+    struct mvcc_install applied;
 };
 
 /* ---- the old store ---- */
@@ -70,7 +72,9 @@ struct output {
 static int restore_repair_write_bytes(void *ctx, struct slice bytes)
 {
     struct output *o = ctx;
-    return pace_write(&o->pace, o->fd, bytes);
+    return pace_write(&o->pace, o->fd, bytes) == 0 ? 0
+           : errno == ENOSPC                       ? ERR_NO_SPACE
+                                                   : ERR_IO;
 }
 
 static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
@@ -81,7 +85,7 @@ static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
     struct output o = {
         .fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
     const struct snapshot_sink sink = {restore_repair_write_bytes, &o};
-    uint64_t bytes;
+    uint64_t bytes = 0;
     if (o.fd < 0) {
         return restore_fail(ERR_IO, "%s: %s", path, strerror(errno));
     }
@@ -90,6 +94,12 @@ static int restore_repair_write_snapshot(struct mvcc_snapshot *snapshot,
     losses->is_complete = true;
     err = err ? err : snapshot_write(source, bytes, &sink);
     close(o.fd);
+    if (err == ERR_NO_SPACE) {
+        return restore_fail(err,
+                            "the disk has no room for an uncompressed copy of "
+                            "the records (%llu bytes)",
+                            (unsigned long long)bytes);
+    }
     return err ? restore_fail(err, "cannot read the store: %s", err_text(err))
                : 0;
 }
@@ -106,6 +116,8 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     if (snapshot) {
         err = restore_repair_write_snapshot(snapshot, snapshot_path, losses);
         losses->revision = mvcc_revision(s.mvcc);
+        losses->applied.index = mvcc_durable_index(s.mvcc);
+        losses->applied.term = mvcc_durable_term(s.mvcc);
     } else {
         err = restore_fail(ERR_CORRUPT, "cannot read the store: %s",
                            err_text(ERR_CORRUPT));
@@ -120,17 +132,17 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
 struct comparison {
     struct mvcc *old, *fresh;
     struct losses *losses;
+    bool has_failed; /* The old index could not be read for some key. */
 };
 
 static bool note_missing_key(void *ctx, const struct mvcc_kv *old)
 {
     struct comparison *c = ctx;
-    struct mvcc_stat stat;
-    struct mvcc_kv kv;
-    /* After a crash the old index may lack a deletion; the record is then
-     * intact. */
-    if (mvcc_stat(c->fresh, old->key, &stat) == ERR_KEY_NOT_FOUND &&
-        mvcc_get(c->old, old->key, &kv) != 0) {
+    struct mvcc_stat last;
+    int err =
+        mvcc_change_at(c->fresh, old->key, mvcc_revision(c->fresh), &last);
+    /* After a crash the old index may lack a later deletion. */
+    if (err || (last.version == 0 && last.mod_revision <= old->mod_revision)) {
         add_loss(c->losses,
                  (struct loss){old->mod_revision, bytes_copy(old->key), true});
     }
@@ -148,6 +160,7 @@ static bool note_outdated_key(void *ctx, const struct mvcc_kv *fresh)
         last.mod_revision = mvcc_compact_revision(c->old);
         err = 0;
     }
+    c->has_failed |= err != 0;
     if (err == 0 && last.mod_revision > fresh->mod_revision) {
         add_loss(c->losses, (struct loss){last.mod_revision,
                                           bytes_copy(fresh->key), true});
@@ -155,20 +168,36 @@ static bool note_outdated_key(void *ctx, const struct mvcc_kv *fresh)
     return true;
 }
 
-/* Damage can hide the keys of a whole block of records, but the old index still
- * has them. It may be damaged, too, which only ends the search. */
-static void name_lost_keys(const char *old_path, struct mvcc *fresh,
-                           struct losses *losses)
+static int compare_indexes(void *ctx)
 {
+    struct comparison *c = ctx;
     const struct mvcc_range all = {
         .key = slice_of("", 1), .end = slice_of("", 1), .keys_only = true};
+    c->has_failed |= mvcc_range(c->old, &all, note_missing_key, c, NULL) != 0;
+    return mvcc_range(c->fresh, &all, note_outdated_key, c, NULL);
+}
+
+/* Damage can hide or falsify the keys of records, but the old index still has
+ * them. False: it is damaged too, or lacks the last records before a crash, so
+ * further keys may be lost. */
+static bool name_lost_keys(const char *old_path, struct mvcc *fresh,
+                           struct losses *losses)
+{
     struct restore_store old;
-    if (restore_store_open(old_path, true, &old) == 0) {
-        struct comparison c = {old.mvcc, fresh, losses};
-        mvcc_range(old.mvcc, &all, note_missing_key, &c, NULL);
-        mvcc_range(fresh, &all, note_outdated_key, &c, NULL);
-        restore_store_close(&old);
+    if (restore_store_open(old_path, true, &old) != 0) {
+        return false;
     }
+    bool is_recovered = mvcc_recover(old.mvcc) == 0;
+    if (!is_recovered) {
+        restore_store_close(&old);
+        if (restore_store_open(old_path, true, &old) != 0) {
+            return false;
+        }
+    }
+    struct comparison c = {old.mvcc, fresh, losses};
+    int err = kvdb_try(compare_indexes, &c);
+    restore_store_close(&old);
+    return is_recovered && err == 0 && !c.has_failed;
 }
 
 /* By revision, and those from the index first. */
@@ -199,11 +228,14 @@ static void report_losses(const char *old_path, struct mvcc *fresh,
                           struct losses *losses, struct restore_tail *tail)
 {
     size_t record_count = losses->count;
-    name_lost_keys(old_path, fresh, losses);
+    bool has_all_names = name_lost_keys(old_path, fresh, losses);
     qsort(losses->list, losses->count, sizeof *losses->list, compare_losses);
-    /* The last revision that the index has named. Hidden records have revision
-     * 0, and are only reported if it has named none. */
-    int64_t named = losses->count > record_count ? 0 : -1;
+    /* Hidden records have revision 0. One line stands for all of them. */
+    if (!has_all_names ||
+        (losses->count == record_count && losses->list[0].revision == 0)) {
+        report_loss(fresh, &(struct loss){0}, tail);
+    }
+    int64_t named = 0; /* the last revision that the index has named */
     for (size_t i = 0; i < losses->count; i++) {
         const struct loss *l = &losses->list[i];
         named = l->is_from_index ? l->revision : named;
@@ -228,10 +260,11 @@ static int sync_all(const char *directory)
     return err;
 }
 
-static int make_repaired_store(const char *snapshot, const char *fresh)
+static int make_repaired_store(const char *snapshot, const char *fresh,
+                               const struct mvcc_install *options)
 {
     uint64_t index, term;
-    int err = mvcc_install(snapshot, fresh, NULL, &index, &term);
+    int err = mvcc_install(snapshot, fresh, options, &index, &term);
     return err ? restore_fail(err, "cannot create the new store: %s",
                               err_text(err))
                : 0;
@@ -283,7 +316,7 @@ int restore_repair(const char *copy,
         access(store, F_OK) == 0 || rename(aside, store) == 0
             ? restore_repair_read_old(store, snapshot, &losses)
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
-    err = err ? err : make_repaired_store(snapshot, fresh);
+    err = err ? err : make_repaired_store(snapshot, fresh, &losses.applied);
     unlink(snapshot);
     if (err == 0 && losses.count) {
         err = restore_repair_settle(store, fresh, &losses, &tail);

@@ -61,10 +61,13 @@ struct mvcc_config {
     /* Size of the delta at which mvcc_wants_flush() asks for a flush; 0: 5 MiB.
      */
     uint64_t flush_bytes;
-    /* For a repair: the pending index is not rebuilt, which can fail if one of
-     * its records is damaged, and no compaction is resumed. Nothing may be
-     * written, and reads of keys may miss recent changes. */
+    /* For a repair: omits mvcc_recover(), which damage can make fail, and
+     * resumes no background work. Nothing may be written, and reads of keys may
+     * miss recent changes. */
     bool only_snapshots;
+    /* For a temporary copy: no defragmentation or migration is resumed. A
+     * compaction is, because hashes and the count of records depend on it. */
+    bool is_copy;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
 };
@@ -74,6 +77,9 @@ struct mvcc_config {
  * as a whole. An interrupted compaction is resumed in the background.
  * ERR_CORRUPT, ERR_IO. */
 int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc);
+/* The rollback and the rebuild of mvcc_open(), for a store that was opened with
+ * only_snapshots. After an error it must be closed. ERR_CORRUPT, ERR_IO. */
+int mvcc_recover(struct mvcc *m);
 /* Completes the flushes that were requested, and waits for running jobs
  * (kvdb_drain()); other callbacks get ERR_CANCELED. Snapshots must be closed
  * before the kvdb. */
@@ -327,7 +333,8 @@ const struct snapshot_source *
 mvcc_snapshot_source(struct mvcc_snapshot *snapshot);
 /* From now on, reads of the snapshot skip records with a wrong checksum instead
  * of failing. `skipped` is called each time such a record is read, with the
- * damaged bytes, and with revision 0 if damage hides records. */
+ * damaged bytes, and with revision 0 if damage hides records. Nothing may write
+ * to the store in the meantime. */
 void mvcc_snapshot_skip_damaged(struct mvcc_snapshot *snapshot,
                                 void (*skipped)(void *ctx, int64_t revision,
                                                 struct slice encoded),
@@ -348,6 +355,7 @@ struct mvcc_install {
     bool is_unpacked; /* see struct kvdb_config */
     bool spares_log;  /* ERR_NO_SPACE rather than take the space that the log
                          needs */
+    uint64_t index, term; /* index not 0: both replace those of the snapshot */
 };
 /* Creates a store file at `db_path`, which must not exist yet, from an etcd
  * snapshot. Runs on the calling thread, in bounded memory. Holes are punched

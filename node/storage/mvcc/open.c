@@ -61,6 +61,30 @@ static void mvcc_open_release(struct mvcc *m)
     free(m);
 }
 
+int mvcc_recover(struct mvcc *m)
+{
+    int err = mvcc_undo(m);
+    return err == 0 && mvcc_index_lags(m) && !HAS_BUG(PENDING_LOST)
+               ? mvcc_redo(m)
+               : err;
+}
+
+static void mvcc_open_resume(struct mvcc *m, int64_t scheduled, bool is_copy)
+{
+    if (scheduled > m->compacted_revision) {
+        mvcc_compact_resume(m, scheduled);
+    }
+    if (!m->knows_keys) {
+        mvcc_count_keys(m);
+    }
+    if (kvdb_is_migrating(m->db) && !is_copy) {
+        mvcc_seal_index(m);
+    }
+    if (!is_copy) {
+        mvcc_repack_open(m);
+    }
+}
+
 int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
 {
     struct mvcc *m = mem_zalloc(sizeof *m);
@@ -79,28 +103,15 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc)
     mvcc_tables_init(&m->tables, m->db);
     int64_t scheduled;
     int err = read_state(m, &scheduled);
-    if (err == 0) {
-        err = mvcc_undo(m);
-    }
-    if (err == 0 && mvcc_index_lags(m) && !m->only_snapshots &&
-        !HAS_BUG(PENDING_LOST)) {
-        err = mvcc_redo(m);
+    if (err == 0 && !m->only_snapshots) {
+        err = mvcc_recover(m);
     }
     if (err != 0) {
         mvcc_open_release(m);
         return err;
     }
-    if (scheduled > m->compacted_revision && !m->only_snapshots) {
-        mvcc_compact_resume(m, scheduled);
-    }
-    if (!m->knows_keys && !m->only_snapshots) {
-        mvcc_count_keys(m);
-    }
-    if (kvdb_is_migrating(m->db)) {
-        mvcc_seal_index(m);
-    }
     if (!m->only_snapshots) {
-        mvcc_repack_open(m);
+        mvcc_open_resume(m, scheduled, config->is_copy);
     }
     *ret_mvcc = m;
     return 0;

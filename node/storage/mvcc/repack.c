@@ -305,6 +305,9 @@ void mvcc_defragment(struct mvcc *m, void (*done)(void *ctx, int err),
                               .ctx = ctx,
                               .compact_revision = m->compact_revision,
                               .position = BUF_INIT(KVDB_KEY_SIZE_MAX)};
+    if (m->only_snapshots && kvdb_is_migrating(m->db)) {
+        mvcc_seal_index(m); /* No start would do it after the conversion. */
+    }
     list_append(&m->repacks, &r->link);
     kvdb_rewrite_begin(m->db);
     mvcc_repack_resume(m);

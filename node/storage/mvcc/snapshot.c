@@ -4,6 +4,7 @@
  * and are left out.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "base/mem.h"
@@ -50,6 +51,8 @@ struct mvcc_snapshot {
     /* See mvcc_snapshot_skip_damaged(). NULL: a damaged record is an error. */
     void (*skipped)(void *ctx, int64_t revision, struct slice encoded);
     void *skipped_ctx;
+    struct mvcc_rev least; /* A salvage has passed all records before it. */
+    int64_t jumped; /* the revision at which it last continued after a page */
 };
 
 static int source_rewind(void *ctx)
@@ -60,6 +63,15 @@ static int source_rewind(void *ctx)
     return 0;
 }
 
+static int mvcc_snapshot_open_bucket(struct mvcc_snapshot *snapshot)
+{
+    int err = mvcc_records_open(snapshot->txn, snapshot->dbi[snapshot->bucket],
+                                &snapshot->records);
+    snapshot->records.reads_ahead = true;
+    snapshot->records.recovers_heads = snapshot->skipped != NULL;
+    return err;
+}
+
 static int source_next_bucket(void *ctx, struct slice *ret_name)
 {
     struct mvcc_snapshot *snapshot = ctx;
@@ -68,10 +80,9 @@ static int source_next_bucket(void *ctx, struct slice *ret_name)
         return ERR_NOT_FOUND;
     }
     snapshot->bucket++;
-    int err = mvcc_records_open(snapshot->txn, snapshot->dbi[snapshot->bucket],
-                                &snapshot->records);
-    snapshot->records.reads_ahead = true;
-    snapshot->records.recovers_heads = snapshot->skipped != NULL;
+    snapshot->least = (struct mvcc_rev){0, 0};
+    snapshot->jumped = 0;
+    int err = mvcc_snapshot_open_bucket(snapshot);
     if (err == 0) {
         *ret_name = slice_str(buckets[snapshot->bucket].name);
     }
@@ -103,45 +114,132 @@ static int revision_record(struct mvcc_snapshot *snapshot,
 static int next_revision(struct mvcc_snapshot *snapshot, struct slice *ret_key,
                          struct slice *ret_value)
 {
+    int err = mvcc_records_next(&snapshot->records);
+    err = err ? err : revision_record(snapshot, ret_key, ret_value);
+    if (err != ERR_NOT_FOUND) {
+        return err;
+    }
+    err = mvcc_records_check_count(&snapshot->records);
+    return err ? err : ERR_NOT_FOUND;
+}
+
+/* ---- salvage: reading past damage ---- */
+
+static int mvcc_salvage_step(void *records)
+{
+    return mvcc_records_next(records);
+}
+
+static int mvcc_salvage_seek(void *records)
+{
+    struct mvcc_records *r = records;
+    return mvcc_records_seek(r, r->rev);
+}
+
+/* LMDB rejects every call in a transaction that has met a damaged page. */
+static int mvcc_salvage_renew(struct mvcc_snapshot *snapshot)
+{
+    mvcc_records_close(&snapshot->records);
+    mdb_txn_reset(snapshot->txn);
+    int err = kvdb_err(mdb_txn_renew(snapshot->txn));
+    return err ? err : mvcc_snapshot_open_bucket(snapshot);
+}
+
+static int mvcc_salvage_jump(struct mvcc_snapshot *snapshot, int64_t main)
+{
+    int err = mvcc_salvage_renew(snapshot);
+    snapshot->records.rev = (struct mvcc_rev){main, 0};
+    return err ? err : kvdb_try(mvcc_salvage_seek, &snapshot->records);
+}
+
+/* A cursor cannot step over a damaged page of the tree, but a search for a
+ * later revision avoids it. Moves to the first such revision, by doubling the
+ * distance and then halving it. ERR_NOT_FOUND: there is none. */
+static int mvcc_salvage_pass_page(struct mvcc_snapshot *snapshot)
+{
+    int64_t bad = MAX(snapshot->least.main, snapshot->jumped);
+    int64_t good = snapshot->state.revision + 1;
+    for (int64_t step = 1; good - bad > 1; step *= 2) {
+        step = MIN(step, (good - bad) / 2);
+        int err = mvcc_salvage_jump(snapshot, bad + step);
+        if (err == 0 || err == ERR_NOT_FOUND) {
+            good = bad + step;
+        } else {
+            bad += step;
+        }
+    }
+    snapshot->jumped = good;
+    if (good <= snapshot->state.revision &&
+        mvcc_salvage_jump(snapshot, good) == 0) {
+        /* The search finds a page's first block only by its last record. */
+        mvcc_records_move(&snapshot->records, 0);
+        return 0;
+    }
+    int err = mvcc_salvage_renew(snapshot);
+    return err ? err : ERR_NOT_FOUND;
+}
+
+static void mvcc_salvage_report(struct mvcc_snapshot *snapshot,
+                                int64_t revision, struct slice record)
+{
+    snapshot->skipped(snapshot->skipped_ctx, revision,
+                      record.size > MVCC_RECORD_HEAD_SIZE
+                          ? slice_from(record, MVCC_RECORD_HEAD_SIZE)
+                          : slice_of(NULL, 0));
+}
+
+/* Moves to the next record of a readable block. */
+static int mvcc_salvage_advance(struct mvcc_snapshot *snapshot)
+{
+    const struct slice unknown = {0};
     struct mvcc_records *r = &snapshot->records;
     for (;;) {
+        size_t rows_before = r->row_count;
         struct mvcc_rev before = r->rev;
-        struct slice damaged = {0};
-        int err = mvcc_records_next(r);
-        if (err == 0) {
-            err = revision_record(snapshot, ret_key, ret_value);
-            damaged = mvcc_records_bytes(r);
-        } else if (mvcc_rev_cmp(before, r->rev) == 0) {
-            return err; /* the end, or damage that hides the next row */
+        int err = kvdb_try(mvcc_salvage_step, r);
+        if (err == ERR_NOT_FOUND && mvcc_records_check_count(r) != 0) {
+            mvcc_salvage_report(snapshot, 0, unknown);
         }
-        if (err != ERR_CORRUPT || snapshot->skipped == NULL) {
+        if (err == 0 || err == ERR_NOT_FOUND) {
             return err;
         }
-        snapshot->skipped(snapshot->skipped_ctx, r->rev.main,
-                          damaged.size > MVCC_RECORD_HEAD_SIZE
-                              ? slice_from(damaged, MVCC_RECORD_HEAD_SIZE)
-                              : slice_of(NULL, 0));
+        mvcc_salvage_report(
+            snapshot, mvcc_rev_cmp(before, r->rev) ? r->rev.main : 0, unknown);
+        if (r->row_count == rows_before) {
+            return mvcc_salvage_pass_page(snapshot);
+        }
     }
 }
 
-static int mvcc_snapshot_end_revisions(struct mvcc_snapshot *snapshot)
+static int mvcc_salvage_next(struct mvcc_snapshot *snapshot,
+                             struct slice *ret_key, struct slice *ret_value)
 {
-    int err = mvcc_records_check_count(&snapshot->records);
-    if (err == ERR_CORRUPT && snapshot->skipped) {
-        snapshot->skipped(snapshot->skipped_ctx, 0, slice_of(NULL, 0));
-        err = 0;
+    struct mvcc_records *r = &snapshot->records;
+    int err;
+    while ((err = mvcc_salvage_advance(snapshot)) == 0) {
+        err = revision_record(snapshot, ret_key, ret_value);
+        /* A misplaced page has intact records in the wrong order. */
+        if (err == 0 && mvcc_rev_cmp(r->rev, snapshot->least) >= 0) {
+            snapshot->least = (struct mvcc_rev){r->rev.main, r->rev.sub + 1};
+            break;
+        }
+        if (err != ERR_NOT_FOUND) {
+            mvcc_salvage_report(snapshot, r->rev.main, mvcc_records_bytes(r));
+        }
     }
-    return err ? err : ERR_NOT_FOUND;
+    return err;
 }
+
+/* ---- the snapshot ---- */
 
 static int source_next_record(void *ctx, struct slice *ret_key,
                               struct slice *ret_value)
 {
     struct mvcc_snapshot *snapshot = ctx;
     if (buckets[snapshot->bucket].table == KVDB_REV) {
-        int err = next_revision(snapshot, ret_key, ret_value);
-        return err == ERR_NOT_FOUND ? mvcc_snapshot_end_revisions(snapshot)
-                                    : err;
+        return snapshot->skipped
+                   ? mvcc_salvage_next(snapshot, ret_key, ret_value)
+                   : next_revision(snapshot, ret_key, ret_value);
     }
     MDB_val k, v;
     int rc = mdb_cursor_get(snapshot->records.cursor, &k, &v, MDB_NEXT);
