@@ -234,7 +234,7 @@ $(BUILD)/crash/cofre: $(BUILD)/rel/node/server/main.o $(patsubst %,$(BUILD)/rel/
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/crash/steps $(BUILD)/crash/cuts: $(BUILD)/crash/%: $(patsubst %,$(BUILD)/rel/tests/crash/%.o,run history kinds) $(BUILD)/rel/tests/crash/%.o $(call archives,rel,client)
 	$(call link,rel,$(CLIENT_LIBS))
-$(BUILD)/crash/flips: $(BUILD)/rel/tests/crash/flips.o $(call node_parts,rel,all)
+$(BUILD)/crash/flips: $(patsubst %,$(BUILD)/rel/tests/crash/%.o,flips flips_member) $(call node_parts,rel,all) $(BUILD)/rel/librestore.a
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/rel/tests/crash/disk.o: | packages-crash
 $(BUILD)/crash/disk: $(BUILD)/rel/tests/crash/disk.o

@@ -7,7 +7,7 @@
  * of a store have checksums, its pages have none: so a damaged page can hide a
  * key until the background has read the store again, which must find it. What
  * looks like a write that a crash cut off may be cut off at the end of the log,
- * and nowhere else.
+ * and nowhere else. flips_member.c continues with a compaction and a repair.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -26,6 +27,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/rng.h"
+#include "flips_member.h"
 #include "mvcc/mvcc.h"
 #include "wal/wal.h"
 
@@ -36,19 +38,19 @@ enum {
     ENTRIES = 900,
     SEGMENT_BYTES = 64 << 10,
     BLOCK = 4096,
+    HEAD_BYTES = 24,
     FILES_MAX = 32,
     READ_AGAIN_BYTES = 1 << 20,
-    WAIT_S = 20,
 };
-
-/* How a child ends that nothing has stopped. */
-enum outcome { RIGHT, FOUND, FOUND_LATER, CUT_OFF, WRONG, OUTCOMES };
 
 static const char *const names[] = {
     [RIGHT] = "made no difference",
     [FOUND] = "were found at once",
     [FOUND_LATER] = "were found when the store was read again",
     [CUT_OFF] = "look like a write that a crash cut off",
+    [LISTED] = "lost keys that the repair listed",
+    [UNNAMED] = "lost keys that the repair reported without their names",
+    [BEYOND_REPAIR] = "made the repair fail",
     [WRONG] = "led to a wrong answer",
 };
 
@@ -150,6 +152,9 @@ static bool damage(struct files *files, struct rng *rng, char text[128])
                  other);
         swap(c, block, other);
         return (block > other ? block : other) + BLOCK >= size;
+    case 3: /* Headers have few bytes, on which many others depend. */
+        at = MIN(block + rng_below(rng, HEAD_BYTES), size - 1);
+        /* fall through */
     default:
         snprintf(text, 128, "%s has another bit at %zu", c->name, at);
         data[at] ^= (uint8_t)(1 << rng_below(rng, 8));
@@ -228,13 +233,12 @@ static int read_store(struct mvcc *m, uint32_t *ret_crc)
     return err;
 }
 
-static void storage_failed(void *ctx, int err, const char *text)
+void storage_failed(void *ctx, int err, const char *text)
 {
     _exit(FOUND);
 }
 
-static int open_store(const char *directory, struct kvdb **ret_db,
-                      struct mvcc **ret_m)
+int open_store(const char *directory, struct kvdb **ret_db, struct mvcc **ret_m)
 {
     char *path = mem_printf("%s/store.mdb", directory);
     const struct kvdb_config config = {
@@ -256,8 +260,7 @@ static void flushed(void *ctx, int err)
     }
 }
 
-/* Without free pages, which nobody would miss. */
-static void pack_store(const char *directory)
+void pack_store(const char *directory)
 {
     char *path = mem_printf("%s/store.mdb", directory);
     char *packed = mem_printf("%s/packed", directory);
@@ -411,6 +414,7 @@ struct subject {
     const char *name;
     struct files files;
     uint32_t right;
+    /* NULL: try_member(). */
     enum outcome (*try)(const char *directory, uint32_t right, bool ends);
 };
 
@@ -435,7 +439,7 @@ static bool try_one(const struct subject *s, const char *directory,
     pid_t pid = fork();
     if (pid == 0) {
         alarm(WAIT_S);
-        _exit(s->try(directory, s->right, ends));
+        _exit(s->try ? s->try(directory, s->right, ends) : try_member(seed));
     }
     int status;
     waitpid(pid, &status, 0);
@@ -443,7 +447,7 @@ static bool try_one(const struct subject *s, const char *directory,
     bool is_stopped = WIFSIGNALED(status) && WTERMSIG(status) != SIGALRM;
     counts[is_over ? WEXITSTATUS(status) : OUTCOMES]++;
     if ((is_over && WEXITSTATUS(status) != WRONG) ||
-        (is_stopped && s->try == try_store)) {
+        (is_stopped && s->try != try_log)) {
         return true;
     }
     printf("not ok %s, seed %llu: %s: %s\n", s->name, (unsigned long long)seed,
@@ -463,9 +467,16 @@ static unsigned try_all(const struct subject *s, const char *directory,
     }
     printf("%s: of %llu damages", s->name, (unsigned long long)count);
     for (int i = 0; i < OUTCOMES; i++) {
-        printf(" %u %s,", counts[i], names[i]);
+        if (counts[i]) {
+            printf(" %u %s,", counts[i], names[i]);
+        }
     }
     printf(" %u stopped the process\n", counts[OUTCOMES]);
+    /* Only truncation and the few pages of metadata may defeat a repair. */
+    if (!s->try && counts[BEYOND_REPAIR] + counts[OUTCOMES] > 10 + count / 4) {
+        printf("not ok %s: too many repairs have failed\n", s->name);
+        failed++;
+    }
     return failed;
 }
 
@@ -477,15 +488,20 @@ int main(int argc, char **argv)
         return 2;
     }
     setrlimit(RLIMIT_CORE, &none);
+    /* A damaged count must not use up the machine's memory. */
+    setrlimit(RLIMIT_DATA, &(struct rlimit){512 << 20, 512 << 20});
     uint64_t count = strtoull(argv[1], NULL, 10);
     uint64_t seed = strtoull(argv[2], NULL, 10) * 1000000;
     struct subject store = {.name = "store", .try = try_store};
     struct subject log = {.name = "log", .try = try_log};
+    struct subject member = {.name = "member"};
     struct reader r;
     struct kvdb *db;
     struct mvcc *m;
     make_store("store");
     make_log("log");
+    make_member("crashed");
+    read_files("crashed", &member.files);
     read_files("store", &store.files);
     read_files("log", &log.files);
     if (open_store("store", &db, &m) != 0 || read_store(m, &store.right) != 0 ||
@@ -496,8 +512,11 @@ int main(int argc, char **argv)
     mvcc_close(m);
     kvdb_close(db);
     log.right = r.crc;
-    unsigned failed = try_all(&store, "damaged-store", count / 2, seed) +
-                      try_all(&log, "damaged-log", count - count / 2, seed);
+    uint64_t repairs = count / 10; /* Each takes as long as many reads. */
+    unsigned failed =
+        try_all(&store, "damaged-store", count / 2 - repairs, seed);
+    failed += try_all(&log, "damaged-log", count - count / 2, seed);
+    failed += try_all(&member, "member", repairs, seed);
     printf("%llu passed, %u failed\n", (unsigned long long)count - failed,
            failed);
     return failed > 0;
