@@ -138,8 +138,8 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
          "quota list"},
     [FINDING_DISK] =
         {"disk", FINDING_WARNING, "the disk on {name} has {1}",
-         "the member exits if a write fails, and repair or defragmentation "
-         "needs free space equal to the size of the store",
+         "the member exits if a write fails, a repair needs room for an "
+         "uncompressed snapshot, and defragmentation for a copy of the file",
          "free up space on that disk, or expand it"},
     [FINDING_CERTIFICATE] =
         {"certificate", FINDING_WARNING, "the {2} certificate on {name} {1}",
