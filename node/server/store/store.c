@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/machine.h"
 #include "boot_log.h"
 #include "server/history/history.h"
 #include "server/member/node.h"
@@ -229,6 +230,11 @@ int node_store_open(struct node *n)
                  "after which that version cannot open it");
     }
     struct mvcc_config mc = {.db = n->store.db, .now_ms = node_time_slice_ms};
+    /* Unflushed writes take several times this size, which must fit next to the
+     * leases. */
+    enum { SMALL_MEMORY_BYTES = 96 << 20, SMALL_FLUSH_BYTES = 1 << 20 };
+    mc.flush_bytes =
+        machine_memory_bytes() < SMALL_MEMORY_BYTES ? SMALL_FLUSH_BYTES : 0;
     err = mvcc_open(&mc, &n->store.mvcc);
     if (err == 0) {
         err = store_read_members(n);
