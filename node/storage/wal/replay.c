@@ -396,14 +396,15 @@ static int replay_first_header(struct replayer *r, const struct wal_header *h)
     r->state = h->state;
     r->frame_number = h->frame_number;
     int err = buf_append_slice(&w->writer.conf, h->conf);
-    if (err == 0 && (h->state.term || h->state.vote || h->state.commit)) {
+    if (err == 0 && r->to->hard_state &&
+        (h->state.term || h->state.vote || h->state.commit)) {
         err = r->to->hard_state(r->to->ctx, h->state.term, h->state.vote,
                                 h->state.commit);
     }
     /* Segments are deleted only when a snapshot record covers their entries. If
      * the snapshot record in the header does not cover them, a later one in
      * this log does. */
-    if (err == 0 && h->state.snapshot_index &&
+    if (err == 0 && r->to->snapshot && h->state.snapshot_index &&
         h->state.snapshot_index >= h->state.last_index) {
         err = r->to->snapshot(r->to->ctx, h->state.snapshot_index,
                               h->state.snapshot_term, h->conf);
