@@ -35,8 +35,6 @@ struct losses {
     size_t count, capacity;
     bool is_complete; /* set before the records are read a second time */
     int64_t revision;
-    /* The applied index and term. Their copy in a snapshot has no checksum. */
-    struct mvcc_install applied;
 };
 
 /* ---- the old store ---- */
@@ -117,8 +115,6 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     if (snapshot) {
         err = restore_repair_write_snapshot(snapshot, snapshot_path, losses);
         losses->revision = mvcc_revision(s.mvcc);
-        losses->applied.index = mvcc_durable_index(s.mvcc);
-        losses->applied.term = mvcc_durable_term(s.mvcc);
     } else {
         err = restore_fail(ERR_CORRUPT, "cannot read the store: %s",
                            err_text(ERR_CORRUPT));
@@ -261,11 +257,10 @@ static int sync_all(const char *directory)
     return err;
 }
 
-static int make_repaired_store(const char *snapshot, const char *fresh,
-                               const struct mvcc_install *options)
+static int make_repaired_store(const char *snapshot, const char *fresh)
 {
     uint64_t index, term;
-    int err = mvcc_install(snapshot, fresh, options, &index, &term);
+    int err = mvcc_install(snapshot, fresh, NULL, &index, &term);
     return err ? restore_fail(err, "cannot create the new store: %s",
                               err_text(err))
                : 0;
@@ -318,7 +313,7 @@ int restore_repair(const char *copy,
         access(store, F_OK) == 0 || rename(aside, store) == 0
             ? restore_repair_read_old(store, snapshot, &losses)
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
-    err = err ? err : make_repaired_store(snapshot, fresh, &losses.applied);
+    err = err ? err : make_repaired_store(snapshot, fresh);
     unlink(snapshot);
     if (err == 0 && losses.count) {
         err = restore_repair_settle(store, fresh, &losses, &tail);

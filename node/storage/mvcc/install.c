@@ -344,11 +344,6 @@ static int write_state(struct install *in, MDB_txn *txn)
         int err = in->compacted ? mark_compacted(in, txn) : 0;
         return err ? err : mvcc_state_write(txn, &in->tables, &in->state);
     }
-    if (in->options.index) {
-        in->state.index = in->options.index;
-        in->state.term = in->options.term;
-        return mvcc_state_write(txn, &in->tables, &in->state);
-    }
     int err = meta_u64(in, txn, "consistent_index", &in->state.index);
     if (err == 0) {
         err = meta_u64(in, txn, "term", &in->state.term);

@@ -355,7 +355,6 @@ struct mvcc_install {
     bool is_unpacked; /* see struct kvdb_config */
     bool spares_log;  /* ERR_NO_SPACE rather than take the space that the log
                          needs */
-    uint64_t index, term; /* index not 0: both replace those of the snapshot */
 };
 /* Creates a store file at `db_path`, which must not exist yet, from an etcd
  * snapshot. Runs on the calling thread, in bounded memory. Holes are punched
