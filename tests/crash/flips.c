@@ -512,7 +512,7 @@ int main(int argc, char **argv)
     mvcc_close(m);
     kvdb_close(db);
     log.right = r.crc;
-    uint64_t repairs = count / 10; /* Each takes as long as many reads. */
+    uint64_t repairs = count / 20; /* Each takes as long as many reads. */
     unsigned failed =
         try_all(&store, "damaged-store", count / 2 - repairs, seed);
     failed += try_all(&log, "damaged-log", count - count / 2, seed);
