@@ -7,16 +7,20 @@
 #include "top.h"
 
 enum { PAUSE_US = 500000, TEXT_COLUMNS = 1024 };
+/* Instead of an exit status: the members have yet to check the witness. */
+enum { STATUS_STALE = -1, STALE_TRIES_MAX = 30 };
 
 /* Returns the exit status, and appends its reason. The linearizable member list
  * shows that the responding member knows all membership changes. */
-static int member_stop_check(struct cli *x, struct buf *why)
+static int member_stop_check(struct cli *x, uint64_t began_ns, struct buf *why)
 {
     Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
     Pbf__ListRequest findings = PBF__LIST_REQUEST__INIT;
     struct cofre_reply *reply = NULL;
     request.linearizable = true;
+    findings.probes_witness = true;
     int code = cli_try_call(x->client, &request.base, NULL);
+    uint64_t waited_ms = (clock_now_ns() - began_ns) / 1000000;
     code = code ? code : cli_try_call(x->client, &findings.base, &reply);
     if (code == COFRE_UNIMPLEMENTED) {
         cli_exit(CLI_EXIT_ERROR,
@@ -33,6 +37,15 @@ static int member_stop_check(struct cli *x, struct buf *why)
     const Pbf__ListResponse *list = CLI_MESSAGE(Pbf__ListResponse, reply);
     int status = list->tolerated_failures > 0 ? 0 : CLI_EXIT_UNMET;
     top_text(why, slice_str(list->summary), TEXT_COLUMNS);
+    for (size_t i = 0; i < list->n_findings; i++) {
+        if (strcmp(list->findings[i]->name, "corrupt") == 0) {
+            status = CLI_EXIT_UNMET;
+        }
+    }
+    if (status == 0 && list->witness_age_ms > waited_ms) {
+        buf_append_str(why, "\n  the witness has not responded yet");
+        status = STATUS_STALE;
+    }
     for (size_t i = 0; status && i < list->n_findings; i++) {
         if (strcmp(list->findings[i]->severity, "info") != 0) {
             buf_append_str(why, "\n  ");
@@ -53,15 +66,20 @@ static void member_stop_run(struct cli *x, int argc, char **argv)
     }
     x->client = cli_open_one(x, buf_text(&text));
     cofre_set_failed(x->client, NULL, NULL);
+    int stale_count = 0;
     for (uint64_t began_ns = clock_now_ns();; usleep(PAUSE_US)) {
         text.size = 0;
-        int status = member_stop_check(x, &text);
+        int status = member_stop_check(x, began_ns, &text);
+        if (status == STATUS_STALE && ++stale_count < STALE_TRIES_MAX) {
+            continue;
+        }
         if (status == 0) {
             break;
         }
         if ((int64_t)(clock_now_ns() - began_ns) >=
             pflag_int(&x->flags, "wait")) {
-            cli_exit(status, "do not stop a node: %s", buf_text(&text));
+            cli_exit(status == STATUS_STALE ? CLI_EXIT_UNMET : status,
+                     "do not stop a node: %s", buf_text(&text));
         }
     }
     printf("It is safe to stop one node (%s).\n", buf_text(&text));

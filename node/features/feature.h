@@ -156,6 +156,8 @@ bool node_propose_witness(struct node *n, uint64_t id,
 /* The witness that a forced recovery has left behind, and that has to be
  * revoked; 0: none. */
 uint64_t node_former_witness(const struct node *n);
+/* When a client has last asked for a fresh check of the witness; 0: never. */
+uint64_t node_witness_probe_ms(const struct node *n);
 void node_forget_former_witness(struct node *n);
 
 /* ---- during `open` and `find_members`, and in commands ---- */

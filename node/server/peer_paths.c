@@ -290,7 +290,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     } else if (strcmp(path, NODE_STATUS_PATH) == 0 && !post) {
         node_status_answer(n, rq);
     } else if (strcmp(path, NODE_REPORT_PATH) == 0 && !post) {
-        node_report_answer(n, rq);
+        node_report_answer(n, body, rq);
     } else if (strcmp(path, PEER_HOST_PATH) == 0 && !post) {
         node_host_answer(n, rq);
     } else if (strcmp(path, "/downgrade/enabled") == 0 && !post) {

@@ -158,7 +158,7 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the store file on {{ $labels.instance }} is in use"
+          summary: "Only {{ $value | humanizePercentage }} of the database size on {{ $labels.instance }} is in use"
           description: "Run `cofrectl defrag --cluster` to reclaim the unused space. The cluster stays available."
 
       - alert: CofreLearnerStuck

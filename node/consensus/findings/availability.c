@@ -416,6 +416,10 @@ void findings_check_availability(struct findings *f)
         const Pbf__Member *row = f->result->members[m - v->members];
         bool answers = !m->is_learner && row->silent_s == 0;
         answering += answers;
+        if (answers && m->report &&
+            m->report->witness_age_ms > f->result->witness_age_ms) {
+            f->result->witness_age_ms = m->report->witness_age_ms;
+        }
         writing += answers && !findings_is_stalled(v, m);
         healthy += !m->is_learner && row->is_healthy;
     }

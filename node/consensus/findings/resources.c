@@ -101,7 +101,11 @@ static void findings_check_disk(struct findings *f,
         return;
     }
     uint64_t free_bytes = findings_free_bytes(disk);
-    if (free_bytes < DISK_RESERVE_BYTES + (store ? store->used_bytes : 0) ||
+    uint64_t copy_bytes = m->report->store_copy_bytes
+                              ? m->report->store_copy_bytes
+                          : store ? store->used_bytes
+                                  : 0;
+    if (free_bytes < DISK_RESERVE_BYTES + copy_bytes ||
         (findings_percent(disk) >= DISK_GROWING_PERCENT &&
          findings_full_in_s(disk) < DAY_S)) {
         findings_add(f, FINDING_DISK, m,

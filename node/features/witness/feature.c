@@ -235,6 +235,7 @@ static void witness_note_storage(struct witness_member *w, bool is_reachable,
                       (state == NULL || state->id != id);
     w->is_recovered = is_missing && state && state->revoked == id;
     w->is_reachable = is_reachable;
+    w->checked_ms = w->check.last_ms;
     w->is_missing = is_missing;
     w->is_elsewhere &= is_missing;
     w->lost_id = is_missing ? w->lost_id : 0;
@@ -307,6 +308,9 @@ static void witness_feature_report(void *state, Pbf__Report *r,
     const struct raft_status *now = replica_status(node_replica(n));
     const char *trouble = witness_trouble(w);
     r->has_witness_flag = w->storage != NULL;
+    r->witness_age_ms = r->witness_id && w->storage
+                            ? loop_now_ms(node_loop(n)) - w->checked_ms
+                            : 0;
     r->witness_error = arena_strdup(arena, trouble ? trouble : "");
     r->lacks_witness_vote = r->witness_id && !witness_would_vote(w);
     if (now->waits_for_newer) {
@@ -384,6 +388,10 @@ static void witness_check_storage(struct witness_member *w, uint64_t now_ms)
                   node_voters_respond(n) && !now->uses_witness;
     if (stamps && w->activity != WITNESS_IDLE) {
         return;
+    }
+    if (node_witness_probe_ms(n) > w->check.last_ms &&
+        w->checked_ms == w->check.last_ms && w->check.pause > 1) {
+        w->check.pause = 1;
     }
     if (stamps && witness_is_unverified(w)) {
         w->check.pause = 0;

@@ -55,7 +55,8 @@ struct witness_member {
     uint64_t verified_id; /* a new witness that may be proposed; 0: none */
     uint64_t copied_id;   /* a witness of which a voter uses a copy; 0: none */
     bool is_revoking;
-    uint64_t next_ms; /* next call of witness_upkeep() */
+    uint64_t checked_ms; /* when the last finished check began */
+    uint64_t next_ms;    /* next call of witness_upkeep() */
     struct witness_schedule check, creation, revocation;
     uint64_t checked_id; /* the configured witness at the last check */
     /* Why this leader could not create a witness, or a voter cannot use it;

@@ -53,6 +53,11 @@ bool node_propose_witness(struct node *n, uint64_t id,
     return node_propose_setting(n, MEMBER_CHANGE_WITNESS, text, p);
 }
 
+uint64_t node_witness_probe_ms(const struct node *n)
+{
+    return n->host.witness_probe_ms;
+}
+
 uint64_t node_former_witness(const struct node *n)
 {
     return n->state.revoked_witness;

@@ -183,6 +183,9 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     r->revision = mvcc_revision(n->store.mvcc);
     revisions_report(n, r);
     r->key_count = stats.keys;
+    struct kvdb_stats file;
+    kvdb_get_stats(n->store.db, &file);
+    r->store_copy_bytes = file.used_bytes;
     int64_t compacted = mvcc_compact_revision(n->store.mvcc);
     r->compact_revision = compacted > 0 ? compacted : 0;
     if (compacted == records->compact_revision) {
@@ -386,8 +389,12 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     return r;
 }
 
-void node_report_answer(struct node *n, struct peer_request *rq)
+void node_report_answer(struct node *n, struct slice request,
+                        struct peer_request *rq)
 {
+    if (request.size) {
+        n->host.witness_probe_ms = loop_now_ms(n->loop);
+    }
     struct arena arena;
     struct buf body = BUF_INIT(SIZE_MAX);
     arena_init(&arena);

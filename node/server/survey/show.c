@@ -173,6 +173,10 @@ static void findings_list(struct grpc_call *call, struct slice message)
             api_call_new_with(call, sizeof(struct findings_call));
         *(struct findings_call *)api_call_data(c) = (struct findings_call){
             call, request->is_cached ? 0 : node_survey_refresh(n)};
+        if (request->probes_witness && n->members.witness) {
+            n->host.witness_probe_ms = loop_now_ms(n->loop);
+            n->survey->probe_refresh = n->survey->refresh;
+        }
         api_call_poll(c, findings_poll);
     }
 }

@@ -77,6 +77,8 @@ struct findings_state {
 };
 
 struct node_survey {
+    uint64_t
+        probe_refresh; /* the last one that asks for a check of the witness */
     uint64_t revisions_refresh; /* that revisions.c waits for; 0: none */
     struct findings_state findings;
     struct timer *timer;

@@ -101,9 +101,11 @@ static void survey_send(struct survey_peer *p, enum survey_program probe)
         return;
     }
     p->probe = probe;
-    p->exchange =
-        node_fetch(p->node, &url, "GET", probes[probe], NULL, slice_of(NULL, 0),
-                   TIMEOUT_MS, survey_on_answer, p);
+    bool checks_witness =
+        p->report && p->answered_refresh < p->node->survey->probe_refresh;
+    p->exchange = node_fetch(p->node, &url, "GET", probes[probe], NULL,
+                             slice_str(checks_witness ? "witness" : ""),
+                             TIMEOUT_MS, survey_on_answer, p);
 }
 
 static void survey_ask_those_due(struct node *n, uint64_t now_ms)

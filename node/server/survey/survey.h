@@ -39,7 +39,9 @@ char *node_findings_status_error(void *node, struct arena *arena);
 void node_findings_explain_readiness(void *node, struct buf *out);
 
 /* report.c */
-void node_report_answer(struct node *n, struct peer_request *rq);
+/* A request with a body also asks for a check of the witness. */
+void node_report_answer(struct node *n, struct slice request,
+                        struct peer_request *rq);
 /* The callback of `api`. */
 void node_report_backup(void *node, int64_t revision);
 
