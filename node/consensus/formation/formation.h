@@ -159,9 +159,5 @@ enum formation_relation formation_compare(const struct formation_report *own,
 bool formation_has_left_behind(const struct lineage *l,
                                const struct members *ms, uint64_t history_id,
                                uint64_t member_id);
-/* Whether `theirs` has a member that `own` has removed or replaced. A recovery
- * on such a host does not end the cluster of `own`. */
-bool formation_has_retired(const struct members *own,
-                           const struct members *theirs);
 
 #endif

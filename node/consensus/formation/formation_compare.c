@@ -1,5 +1,4 @@
 /* Compares the clusters of two hosts that are expected to belong to one. */
-#include "base/bug.h"
 #include "formation/formation.h"
 
 bool formation_has_left_behind(const struct lineage *l,
@@ -14,12 +13,14 @@ bool formation_has_left_behind(const struct lineage *l,
             members_is_removed(ms, member_id));
 }
 
-bool formation_has_retired(const struct members *own,
-                           const struct members *theirs)
+/* Whether `theirs` has a member that `own` has removed or replaced. A recovery
+ * on such a host does not end the cluster of `own`. */
+static bool formation_has_retired(const struct members *own,
+                                  const struct members *theirs)
 {
     for (uint32_t i = 0; i < theirs->count; i++) {
         if (members_is_removed(own, theirs->list[i].id)) {
-            return !HAS_BUG(LIFE_RETIRED_BELIEVED);
+            return true;
         }
     }
     return false;

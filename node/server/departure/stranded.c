@@ -33,7 +33,8 @@ static bool stranded_is_leaderless(struct node *n)
     return replica_leaderless_ms(n->replica) >= LEADERLESS_MS;
 }
 
-void node_stranded_compare(struct node *n, const struct formation_report *r)
+void node_stranded_compare(struct node *n, const struct formation_report *r,
+                           bool is_outsider)
 {
     const struct lineage *theirs = &r->lineage;
     if (n->stopping || n->repair.lacks_store || n->store.mvcc == NULL ||
@@ -44,9 +45,8 @@ void node_stranded_compare(struct node *n, const struct formation_report *r)
     bool is_removed = members_is_removed(&r->members, n->id);
     if (history_differs(&n->state.history, &theirs->history)) {
         if (formation_has_left_behind(theirs, &r->members, node_history_id(n),
-                                      n->id) &&
-            !formation_has_retired(&n->members, &r->members)) {
-            node_removed(n, true);
+                                      n->id)) {
+            node_hearing_begin(n, r, is_outsider);
         }
     } else if (!r->has_leader || !(is_removed || stranded_is_leaderless(n))) {
         return;
@@ -69,7 +69,7 @@ static void stranded_on_response(void *ctx, int err, int status,
 {
     struct formation_report r;
     if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
-        node_stranded_compare(ctx, &r);
+        node_stranded_compare(ctx, &r, false);
         formation_report_release(&r);
     }
 }
@@ -96,10 +96,8 @@ void node_stranded_rejected(struct node *n)
         if (replica_leaderless_ms(n->replica) >= STORELESS_MS) {
             node_removed(n, true);
         }
-    } else if (n->members.removed_count) {
-        node_stranded_ask(n);
     } else {
-        node_removed(n, true);
+        node_hearing_begin(n, NULL, false);
     }
 }
 

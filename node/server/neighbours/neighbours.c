@@ -204,7 +204,10 @@ static void neighbours_compare(struct neighbour *o,
         knows_all &= other->is_known || other->is_self;
     }
     enum formation_relation before = o->relation;
-    o->relation = formation_compare(&own, r);
+    uint64_t history_id = r->lineage.history.id;
+    o->relation = history_id && history_id == n->host.overruled_history_id
+                      ? FORMATION_CONFLICT
+                      : formation_compare(&own, r);
     if (o->relation == FORMATION_YIELDS && knows_all) {
         neighbours_give_way(o);
     } else if ((o->relation == FORMATION_CONFLICT ||
@@ -353,7 +356,11 @@ static void neighbours_answered(void *ctx, int err, int status,
     if (err == 0 && status == 200) {
         formation_report_decode(body, &r);
     }
-    node_stranded_compare(n, &r);
+    bool is_outsider = true;
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        is_outsider &= !neighbours_is_listed_at(&n->members.list[i], o->host);
+    }
+    node_stranded_compare(n, &r, is_outsider);
     /* A member that is joining cannot know whether its cluster has data. */
     if (n->has_joined) {
         o->is_known = true;

@@ -47,6 +47,20 @@ survives_forced_third() {
     survives_forced_third
 }
 
+@test "a removed host is forced to start with a copy of a current member's data" {
+    local id
+    id=$(id_of 3)
+    node_stop 2
+    cp -r "$DIR/2.data" "$DIR/copy"
+    node_start 2
+    ctl_on 2 member ok-to-stop --wait 120
+    node_stop 3
+    wait_for 30 ctl_on 1 member remove "$id"
+    rm -r "$DIR/3.data"
+    mv "$DIR/copy" "$DIR/3.data"
+    survives_forced_third
+}
+
 @test "a stale --initial-advertise-peer-urls does not replace the working URL" {
     node_stop 3
     node_start 3 --initial-advertise-peer-urls "http://127.0.0.1:$(free_port)"
