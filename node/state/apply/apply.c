@@ -96,13 +96,21 @@ void apply_set_store_bytes(struct apply *a, uint64_t bytes)
     a->store_bytes = bytes;
 }
 
-int apply_check_overflow(struct apply *a, int err)
+int apply_check_response(struct apply *a, int err)
 {
-    if (err == ERR_TOO_LARGE) {
-        a->overflow = true;
+    if (err == ERR_TOO_LARGE || err == ERR_CORRUPT) {
+        a->response_err = err;
         err = 0;
     }
     return err;
+}
+
+/* Without a client, the entry may have succeeded before a restart. */
+bool apply_survives_damage(const struct apply *a, int err)
+{
+    const struct apply_hooks *hooks = &a->config.hooks;
+    return err == ERR_CORRUPT && a->has_client && hooks->is_only_copy &&
+           hooks->is_only_copy(hooks->ctx);
 }
 
 /* The error serves to raise the alarm, which quotas of prefixes replace. */
@@ -340,7 +348,7 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     struct apply_out *to = out ? out : &unwanted;
     a->who = e.who;
     a->has_client = out != NULL;
-    a->overflow = false;
+    a->response_err = 0;
     arena_reset(&a->arena);
     struct mvcc *m = *a->mvcc;
     int64_t before = mvcc_revision(m);
@@ -348,8 +356,8 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     int err = e.may_be_v2 ? apply_v2_entry(a, &e, data, index, to)
                           : apply_dispatch(a, &e, index, to);
     assert(err <= 0);
-    if (a->overflow) {
-        to->err = ERR_TOO_LARGE;
+    if (a->response_err) {
+        to->err = a->response_err;
         buf_release(&to->body);
     }
     mvcc_end(m, index, term);

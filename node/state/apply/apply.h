@@ -53,6 +53,8 @@ struct apply_hooks {
      * token need it. */
     uint64_t (*clock_ms)(void *ctx);
     void *ctx;
+    /* Whether no other store will ever apply the current entry; may be NULL. */
+    bool (*is_only_copy)(void *ctx);
 };
 
 struct apply_config {

@@ -20,9 +20,9 @@ struct apply {
     uint32_t corrupt_count;
     struct arena arena; /* memory for the current entry */
     bool has_client;    /* a client waits for the current entry's response */
-    /* The response is too large and is dropped; the entry still takes effect.
+    /* Why the response is dropped; the entry still takes effect. 0: it is not.
      */
-    bool overflow;
+    int response_err;
     ProtobufCAllocator allocator; /* allocates from `arena` */
 };
 
@@ -87,9 +87,12 @@ void apply_delete_of(const Pb__DeleteRangeRequest *from,
                      struct proto_delete *ret);
 
 /* apply.c */
-/* Handles the result of encoding a response: ERR_TOO_LARGE sets `overflow` and
- * becomes 0. */
-int apply_check_overflow(struct apply *a, int err);
+/* Handles the result of building a response: ERR_TOO_LARGE and ERR_CORRUPT set
+ * `response_err` and become 0. */
+int apply_check_response(struct apply *a, int err);
+/* Whether `err`, from before the entry's first change, is damage that only
+ * rejects the entry. */
+bool apply_survives_damage(const struct apply *a, int err);
 bool apply_over_quota(const struct apply *a, uint64_t cost);
 void *apply_unpack(struct apply *a, const ProtobufCMessageDescriptor *d,
                    struct slice message);

@@ -33,7 +33,11 @@ inline int apply_check_put(struct apply *a, const struct proto_put *put)
     if (put->lease != 0 && !lease_exists(a->lessor, put->lease)) {
         return ERR_LEASE_NOT_FOUND;
     }
-    if (put->ignore_value || put->ignore_lease) {
+    if (put->ignore_value) {
+        struct mvcc_kv kv;
+        return mvcc_get_at(*a->mvcc, put->key, mvcc_revision(*a->mvcc), &kv);
+    }
+    if (put->ignore_lease) {
         struct mvcc_stat stat;
         return mvcc_stat(*a->mvcc, put->key, &stat);
     }
@@ -48,13 +52,13 @@ static int read_previous(struct apply *a, const struct proto_put *put,
     struct mvcc_kv kv;
     int err = mvcc_get(*a->mvcc, put->key, &kv);
     if (err) {
-        return err;
+        return put->ignore_value ? err : apply_check_response(a, err);
     }
     if (put->ignore_value) {
         *ret_value = arena_slice(&a->arena, kv.value);
     }
     if (put->prev_kv && body) {
-        err = apply_check_overflow(
+        err = apply_check_response(
             a, proto_add_message(body, PUT_RESPONSE_PREV_KV, kv.encoded));
     }
     return err;
@@ -109,7 +113,8 @@ int apply_put(struct apply *a, struct slice message, struct apply_out *out)
         return 0;
     }
     int err = apply_check_put(a, &put);
-    if (err == ERR_LEASE_NOT_FOUND || err == ERR_KEY_NOT_FOUND) {
+    if (err == ERR_LEASE_NOT_FOUND || err == ERR_KEY_NOT_FOUND ||
+        (err && apply_survives_damage(a, err))) {
         out->err = err;
         return 0;
     }
@@ -165,10 +170,14 @@ int apply_do_delete(struct apply *a, const struct proto_delete *del,
     int64_t count = 0;
     int err = mvcc_delete_range(*a->mvcc, del->key, del->end, pairs, deleted,
                                 &run, &count);
+    if (err == ERR_CORRUPT && pairs) {
+        a->response_err = err;
+        return apply_do_delete(a, del, NULL); /* deletes the remaining keys */
+    }
     if (err || !body) {
         return err;
     }
-    return apply_check_overflow(
+    return apply_check_response(
         a, run.err ? run.err : apply_insert_count(body, mark, count));
 }
 

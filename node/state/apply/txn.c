@@ -145,11 +145,11 @@ static int apply_txn_check(struct txn_run *run, const Pb__TxnRequest *txn)
 }
 
 /* ---- phase 3: execution ---- */
-/* The buffer for the response; NULL: no response is needed, or it was dropped
- * because it is too large. */
+/* The buffer for the response; NULL: no response is needed, or it was dropped.
+ */
 static struct buf *body_of(const struct txn_run *run)
 {
-    return run->a->overflow ? NULL : run->body;
+    return run->a->response_err ? NULL : run->body;
 }
 
 /* Inserts the header of an operation's response before the fields that begin at
@@ -181,7 +181,7 @@ static int do_range(struct txn_run *run, const Pb__RangeRequest *request)
         return 0;
     }
     apply_range_of(request, &range);
-    return apply_check_overflow(run->a, apply_range(run->a, &range, body));
+    return apply_check_response(run->a, apply_range(run->a, &range, body));
 }
 
 static int execute(struct txn_run *run, const Pb__TxnRequest *txn);
@@ -218,7 +218,7 @@ static int frame_begin(struct txn_run *run, const Pb__RequestOp *op,
         err = proto_add_message(run->body, TXN_RESPONSE_HEADER,
                                 (struct slice){NULL, 0});
     }
-    return apply_check_overflow(run->a, err);
+    return apply_check_response(run->a, err);
 }
 
 static int frame_end(struct txn_run *run, const Pb__RequestOp *op, size_t outer,
@@ -230,7 +230,7 @@ static int frame_end(struct txn_run *run, const Pb__RequestOp *op, size_t outer,
     }
     err = err ? err : proto_end(run->body, inner);
     err = err ? err : proto_end(run->body, outer);
-    return apply_check_overflow(run->a, err);
+    return apply_check_response(run->a, err);
 }
 
 static int execute_op(struct txn_run *run, const Pb__RequestOp *op)
@@ -253,7 +253,7 @@ static int execute(struct txn_run *run, const Pb__TxnRequest *txn)
     struct branch b = branch_of(txn, holds);
     int err = 0;
     if (body_of(run)) {
-        err = apply_check_overflow(
+        err = apply_check_response(
             run->a, proto_add_u64(run->body, TXN_RESPONSE_SUCCEEDED, holds));
     }
     for (size_t i = 0; i < b.count && err == 0; i++) {
@@ -291,7 +291,7 @@ int apply_txn(struct apply *a, struct slice message, struct apply_out *out)
     int err = apply_txn_compare(&run, txn);
     mvcc_ops_end(*a->mvcc); /* etcd uses a separate transaction to compare */
     err = err ? err : apply_txn_check(&run, txn);
-    if (apply_txn_is_refusal(err)) {
+    if (apply_txn_is_refusal(err) || apply_survives_damage(a, err)) {
         out->err = err;
         return 0;
     }
