@@ -114,7 +114,7 @@ MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
 # The client: its library, the tools for data directories, backups, and the command line.
 CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
-USES_restore := proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
+USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
 USES_backup := client grpc proto s3 lineage restore times
 USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
 
@@ -176,7 +176,7 @@ CLIENT_LIBS := -L$(BUILD)/deps/lib -lnghttp2 -lprotobuf-c -llmdb -ljansson -lssl
 LIBS_backup := -lexpat -lcurl -lmicrohttpd -lzstd
 # libyaml handles key-value files.
 LIBS_cli := $(LIBS_backup) -lyaml
-CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS)
+CLI_LIBS := $(LIBS_cli) $(CLIENT_LIBS) -lcrypt
 ifneq ($(SYSTEM),)
 $(foreach v,NODE_LIBS CLIENT_LIBS CLI_LIBS,$(eval $(v) := $$(SYSTEM_LDLIBS)))
 endif

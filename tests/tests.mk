@@ -43,7 +43,7 @@ unit-$(1): $$(UNIT_BIN_$(1))
 	@BUILD=$(abspath $(BUILD)) tests/unit.sh $$^
 endef
 $(foreach m,$(UNIT_MODULES),$(eval $(call unit_rules,$(m))))
-$(foreach n,$(FORMER_NAMES),$(eval unit-$(subst =,: unit-,$(n))))
+$(foreach n,$(filter-out restore=%,$(FORMER_NAMES)),$(eval unit-$(subst =,: unit-,$(n))))
 $(UNIT_BIN_config): $(BUILD)/san/gen/features/all.o
 # Libraries of test code that all tests of a module use.
 $(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.o

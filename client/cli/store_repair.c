@@ -132,6 +132,10 @@ static void run_repair(struct cli *x, int argc, char **argv)
                      ? "free up space, or choose another disk with --to"
                      : "restore a backup");
     }
+    const char *wal_dir = pflag_text(&x->flags, "wal-dir");
+    if (*wal_dir && restore_place_log(argv[0], wal_dir, copy) != 0) {
+        cli_exit(CLI_EXIT_ERROR, "%s", restore_error_text());
+    }
     if (rename(copy, to) != 0) {
         cli_exit(CLI_EXIT_ERROR, "%s: %s", to, strerror(errno));
     }

@@ -2,6 +2,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -9,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "internal.h"
 
@@ -137,6 +141,45 @@ static uint64_t disk_usage(const char *directory, int depth)
     return sum;
 }
 
+static int remove_one(const char *path, const struct stat *st, int type,
+                      struct FTW *at)
+{
+    return remove(path);
+}
+
+static int remove_directory(const char *path)
+{
+    return nftw(path, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS) == 0 ||
+                   errno == ENOENT
+               ? 0
+               : restore_copy_fail(path);
+}
+
+int restore_place_log(const char *data_dir, const char *wal_dir,
+                      const char *copy)
+{
+    char data[PATH_MAX], wal[PATH_MAX];
+    if (!realpath(data_dir, data) || !realpath(wal_dir, wal)) {
+        return restore_copy_fail(wal_dir);
+    }
+    char *log = mem_printf("%s/member/wal", copy);
+    size_t size = strlen(data);
+    int err = 0;
+    if (strncmp(wal, data, size) != 0 || wal[size] != '/') {
+        err = remove_directory(log);
+    } else if (strcmp(wal + size, "/member/wal") != 0) {
+        char *place = mem_printf("%s%s", copy, wal + size);
+        err = remove_directory(place);
+        if (err == 0 && (file_make_directory(place, &(bool){false}) != 0 ||
+                         rename(log, place) != 0)) {
+            err = restore_copy_fail(place);
+        }
+        free(place);
+    }
+    free(log);
+    return err ? err : restore_sync_all(copy);
+}
+
 int restore_copy_member(const char *data_dir, const char *wal_dir,
                         const char *to)
 {
@@ -150,7 +193,9 @@ int restore_copy_member(const char *data_dir, const char *wal_dir,
     err = err ? err : restore_directory_check_room(to, needed);
     err = err ? err : copy_directory(member, target, 0);
     if (!err && has_own_log) {
-        err = copy_directory(wal_dir, log, 0);
+        /* An older repair may have left a stale copy there. */
+        err = remove_directory(log);
+        err = err ? err : copy_directory(wal_dir, log, 0);
     }
     free(member);
     free(target);

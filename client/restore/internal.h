@@ -59,6 +59,13 @@ bool restore_is_store(const char *path);
 /* Copies the last committed state of a store, whose member may be running. */
 int restore_copy_store(const char *from, const char *to);
 
+/* ---- repair.c ---- */
+int restore_sync_all(const char *directory);
+
+/* ---- repair_replay.c ---- */
+/* False: no entry was applied. Those that remain are left to repair_tail.c. */
+bool restore_replay(const char *copy, const char *store, uint64_t store_index);
+
 /* ---- repair_tail.c ---- */
 struct restore_tail {
     void (*report)(void *ctx, const struct restore_lost *);

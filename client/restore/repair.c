@@ -2,8 +2,9 @@
  * Repairs a damaged store: all records with a right checksum are copied through
  * a snapshot to a new store, which builds a new index.
  *
- * The log stays as it is, and the next start applies the rest of it. If records
- * were lost, that start is a forced recovery, which begins a new history.
+ * The log stays as it is. If records are lost, as much of it as possible is
+ * applied first, and the next start is a forced recovery, which begins a new
+ * history.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +16,7 @@
 #include "base/array.h"
 #include "base/bug.h"
 #include "base/bytes.h"
+#include "base/endian.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/pace.h"
@@ -35,6 +37,7 @@ struct losses {
     size_t count, capacity;
     bool is_complete; /* set before the records are read a second time */
     int64_t revision;
+    uint64_t index; /* of the old store */
 };
 
 /* ---- the old store ---- */
@@ -52,6 +55,26 @@ static void add_loss(struct losses *l, struct loss loss)
 {
     ARRAY_RESERVE(l->list, l->capacity, l->count + 1, 16);
     l->list[l->count++] = loss;
+}
+
+static void clear_losses(struct losses *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        bytes_unref(l->list[i].key);
+    }
+    free(l->list);
+    *l = (struct losses){0};
+}
+
+/* Hidden records mean damaged pages, to which nothing must be written. */
+static bool has_only_damaged_records(const struct losses *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->list[i].revision == 0) {
+            return false;
+        }
+    }
+    return l->count > 0;
 }
 
 static void on_skipped_record(void *ctx, int64_t revision, struct slice kv)
@@ -115,6 +138,7 @@ static int restore_repair_read_old(const char *path, const char *snapshot_path,
     if (snapshot) {
         err = restore_repair_write_snapshot(snapshot, snapshot_path, losses);
         losses->revision = mvcc_revision(s.mvcc);
+        losses->index = mvcc_durable_index(s.mvcc);
     } else {
         err = restore_fail(ERR_CORRUPT, "cannot read the store: %s",
                            err_text(ERR_CORRUPT));
@@ -245,7 +269,7 @@ static void report_losses(const char *old_path, struct mvcc *fresh,
 /* ---- the new store ---- */
 
 /* Syncs everything, because the caller may delete the old directory next. */
-static int sync_all(const char *directory)
+int restore_sync_all(const char *directory)
 {
     int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int err = fd >= 0 && syncfs(fd) == 0
@@ -266,6 +290,24 @@ static int make_repaired_store(const char *snapshot, const char *fresh)
                : 0;
 }
 
+/* A key that reverts to a value whose lease has ended would never expire. */
+static void revive_lease(const struct restore_store *s, struct slice key)
+{
+    struct mvcc_stat stat;
+    uint8_t id[8], row[4 * VARINT_SIZE_MAX];
+    if (mvcc_stat(s->mvcc, key, &stat) != 0 || stat.lease == 0) {
+        return;
+    }
+    put_be64(id, (uint64_t)stat.lease);
+    if (kvdb_get(s->db, KVDB_LEASE, slice_of(id, sizeof id),
+                 &(struct slice){0}) == ERR_NOT_FOUND) {
+        uint8_t *end = proto_u64(proto_u64(row, LEASE_ID, (uint64_t)stat.lease),
+                                 LEASE_TTL, 1);
+        kvdb_stage_put(s->db, KVDB_LEASE, slice_of(id, sizeof id),
+                       slice_of(row, (size_t)(end - row)));
+    }
+}
+
 /* The log's entries must get their original revisions, even if the last records
  * are lost. The old revisions have gaps, so they are compacted. */
 static int restore_repair_settle(const char *old_path, const char *fresh_path,
@@ -276,8 +318,14 @@ static int restore_repair_settle(const char *old_path, const char *fresh_path,
     int err = restore_store_open(fresh_path, false, &s);
     if (err == 0) {
         report_losses(old_path, s.mvcc, losses, tail);
+        for (size_t i = 0; i < tail->lost_count; i++) {
+            if (tail->lost[i].size) {
+                revive_lease(&s, tail->lost[i]);
+            }
+        }
         losses->revision += HAS_BUG(LIFE_REPAIR_BUMPS_FIRST);
         mvcc_raise_revision(s.mvcc, losses->revision - mvcc_revision(s.mvcc));
+        mvcc_flush(s.mvcc, NULL, NULL);
         kvdb_drain(s.db);
         restore_store_close(&s);
     }
@@ -313,6 +361,13 @@ int restore_repair(const char *copy,
         access(store, F_OK) == 0 || rename(aside, store) == 0
             ? restore_repair_read_old(store, snapshot, &losses)
             : restore_fail(ERR_NOT_FOUND, "%s: %s", store, strerror(errno));
+    if (err == 0 && has_only_damaged_records(&losses) &&
+        !HAS_BUG(LIFE_REPAIR_BUMPS_FIRST) &&
+        restore_replay(copy, store, losses.index)) {
+        clear_losses(&losses);
+        unlink(snapshot);
+        err = restore_repair_read_old(store, snapshot, &losses);
+    }
     err = err ? err : make_repaired_store(snapshot, fresh);
     unlink(snapshot);
     if (err == 0 && losses.count) {
@@ -327,14 +382,9 @@ int restore_repair(const char *copy,
         err = err ? err
                   : restore_end_history(copy, check.revision, *ret_has_peers);
     }
-    err = err ? err : sync_all(copy);
+    err = err ? err : restore_sync_all(copy);
     free(tail.lost);
-    for (size_t i = 0; i < losses.count; i++) {
-        if (losses.list[i].key) {
-            bytes_unref(losses.list[i].key);
-        }
-    }
-    free(losses.list);
+    clear_losses(&losses);
     free(store);
     free(aside);
     free(fresh);

@@ -182,6 +182,9 @@ int __wrap_apply_entry(struct apply *a, uint64_t index, uint64_t term,
                        struct slice data, struct apply_out *out)
 {
     struct process *p = world.running;
+    if (p == NULL) { /* The operator is repairing a store. */
+        return __real_apply_entry(a, index, term, data, out);
+    }
     struct node *n = p->node;
     int64_t before = branches_content(p)->revision;
     int err = __real_apply_entry(a, index, term, data, out);

@@ -338,6 +338,14 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
     if (had_log) {
         node_repair_choose(n, log);
     }
+    if (had_log && n->state.store_differs && !n->repair.lacks_store &&
+        !n->config->force_new_cluster && access(n->paths.store, F_OK) != 0) {
+        return boot_refuse(
+            "the store is missing, and the write-ahead log would rebuild "
+            "different data",
+            n->paths.store,
+            "restore from a backup, or start once with --force-new-cluster");
+    }
     err = node_store_open(n);
     if (err == ERR_CORRUPT && had_log) {
         node_repair_restart(n, "it cannot be opened");

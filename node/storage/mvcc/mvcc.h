@@ -78,7 +78,8 @@ struct mvcc_config {
  * ERR_CORRUPT, ERR_IO. */
 int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc);
 /* The rollback and the rebuild of mvcc_open(), for a store that was opened with
- * only_snapshots. After an error it must be closed. ERR_CORRUPT, ERR_IO. */
+ * only_snapshots. It may then be written to. After an error it must be closed.
+ * ERR_CORRUPT, ERR_IO. */
 int mvcc_recover(struct mvcc *m);
 /* Completes the flushes that were requested, and waits for running jobs
  * (kvdb_drain()); other callbacks get ERR_CANCELED. Snapshots must be closed

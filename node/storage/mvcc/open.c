@@ -63,6 +63,7 @@ static void mvcc_open_release(struct mvcc *m)
 
 int mvcc_recover(struct mvcc *m)
 {
+    m->only_snapshots = false;
     int err = mvcc_undo(m);
     return err == 0 && mvcc_index_lags(m) && !HAS_BUG(PENDING_LOST)
                ? mvcc_redo(m)

@@ -13,8 +13,8 @@ damage() { # MEMBER
     LC_ALL=C sed -i 's/q7Zp0xKw93/#7Zp0xKw93/g' "$DIR/$1.data/member/store.mdb"
 }
 
-repair() { # MEMBER
-    "$COFRECTL" store repair "$DIR/$1.data" >"$DIR/report"
+repair() { # MEMBER FLAG...
+    "$COFRECTL" store repair "$DIR/$1.data" "${@:2}" >"$DIR/report"
     rm -r "$DIR/$1.data"
     mv "$DIR/$1.data.repaired" "$DIR/$1.data"
 }
@@ -154,4 +154,71 @@ put_if() { # COMPARISON KEY VALUE
     node_start 3
     ctl_on 3 member ok-to-stop --wait 120
     wait_for 30 ctl put after 1
+}
+
+@test "a repair applies the log before it drops a damaged value" {
+    start_restored 1
+    await_history_id
+    node_stop 1
+    cluster_start
+    put_if 'mod("victim") = "3"' victim replaced
+    put_if 'mod("victim") = "4"' other 2
+    node_kill 1
+    damage 1
+    repair 1
+    run ! grep uncertain "$DIR/report"
+    cluster_start
+    is "other 2 victim replaced" "$(ctl get '' --prefix | xargs)"
+}
+
+@test "a key that reverts to a revoked lease expires" {
+    local lease
+    cluster_init 1
+    cluster_start
+    lease=$(ctl lease grant 600 | cut -d' ' -f2)
+    ctl put owner old --lease "$lease"
+    ctl put owner q7Zp0xKw93
+    ctl lease revoke "$lease"
+    node_stop 1
+    damage 1
+    repair 1
+    cluster_start
+    is_gone() { has "$(ctl get owner -w fields)" '"Count" : 0'; }
+    wait_for 30 is_gone
+}
+
+@test "a repair keeps a separate log where the flags expect it" {
+    local log
+    cluster_init 1
+    for log in "$DIR/log" "$DIR/1.data/logs/wal"; do
+        rm -rf "$DIR/1.data"
+        cluster_start --wal-dir "$log"
+        ctl put other 1
+        ctl put victim q7Zp0xKw93
+        node_stop 1
+        damage 1
+        repair 1 --wal-dir "$log"
+        [ ! -e "$DIR/1.data/member/wal" ]
+        cluster_start --wal-dir "$log"
+        has_value 1 other 1
+        node_stop 1
+        "$COFRECTL" store check "$DIR/1.data" --wal-dir "$log"
+    done
+}
+
+@test "writes that read a damaged value fail without stopping a single node" {
+    start_restored 1
+    node_stop 1
+    damage 1
+    cluster_start
+    run ! put_if 'value("victim") = "x"' other 2
+    run ! ctl txn <<<$'\nput other 3\nput victim --ignore-value\n\n\n'
+    has_value 1 other 1
+    run ! ctl txn <<<$'\nput later 1\nget victim\n\n\n'
+    run ! ctl del victim --prev-kv
+    ctl del other --from-key
+    is "later 1" "$(ctl get '' --prefix | xargs)"
+    node_stop 1
+    cluster_start
+    is "later 1" "$(ctl get '' --prefix | xargs)"
 }
