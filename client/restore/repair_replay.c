@@ -76,6 +76,12 @@ static int replay_apply(const struct restore_store *s, struct apply *a,
                        NULL);
 }
 
+/* Leases get their deadlines when the member starts. */
+static uint64_t replay_clock_ms(void *ctx)
+{
+    return 0;
+}
+
 /* Returns how many entries can be applied. They are stored only if that is all
  * of them, because a failed one may be partly applied. */
 static size_t replay_try(const struct replay *r, const char *path)
@@ -90,8 +96,10 @@ static size_t replay_try(const struct replay *r, const char *path)
     }
     struct lessor *lessor =
         lease_new(&(struct lessor_config){.db = s.db, .ttl_min_s = 2});
-    const struct apply_config config = {
-        .mvcc = &s.mvcc, .db = &s.db, .lessor = lessor};
+    const struct apply_config config = {.mvcc = &s.mvcc,
+                                        .db = &s.db,
+                                        .lessor = lessor,
+                                        .hooks.clock_ms = replay_clock_ms};
     if (mvcc_recover(s.mvcc) == 0 && lease_load(lessor, s.db) == 0 &&
         mvcc_each_leased(s.mvcc, lease_attach_row, lessor) == 0 &&
         apply_new(&config, &a) == 0) {

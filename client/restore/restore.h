@@ -115,6 +115,10 @@ int restore_read_range(const char *snapshot, const char *scratch,
  */
 int restore_copy_member(const char *data_dir, const char *wal_dir,
                         const char *to);
+/* Gives a copy of restore_copy_member() the layout of its original: a log
+ * outside the data directory is removed from the copy. */
+int restore_place_log(const char *data_dir, const char *wal_dir,
+                      const char *copy);
 
 struct restore_check {
     bool is_etcd;     /* it is etcd data, which cofre takes over at startup */
@@ -201,10 +205,6 @@ struct restore_lost {
      * range that begins with it, which may now take its other branch. */
     bool is_uncertain;
 };
-/* Gives a copy of restore_copy_member() the layout of its original: a log
- * outside the data directory is removed from the copy. */
-int restore_place_log(const char *data_dir, const char *wal_dir,
-                      const char *copy);
 /* Replaces the damaged store in a copied data directory by a new one with all
  * intact records, and calls `lost` for the others. The index is built anew, so
  * this also helps if no record is damaged. Damaged pages may crash the process.

@@ -161,6 +161,8 @@ put_if() { # COMPARISON KEY VALUE
     await_history_id
     node_stop 1
     cluster_start
+    ctl lease grant 600
+    ctl user add ann:secret
     put_if 'mod("victim") = "3"' victim replaced
     put_if 'mod("victim") = "4"' other 2
     node_kill 1
