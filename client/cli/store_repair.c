@@ -143,6 +143,9 @@ static void run_repair(struct cli *x, int argc, char **argv)
     printf("%" PRIu64 " record%s lost; %s has the others.%s\n", r.lost,
            r.lost == 1 ? " is" : "s are", to,
            r.has_peers ? "" : " Start the member on it.");
+    if (*wal_dir) {
+        puts("The member still needs its --wal-dir.");
+    }
     if (r.has_peers) {
         puts("The cluster has other members. If one of them has an intact "
              "store, start this member on its original directory, and nothing "

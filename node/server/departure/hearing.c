@@ -19,7 +19,10 @@ struct hearing {
     uint64_t ids[MEMBERS_MAX]; /* its members */
     uint32_t id_count;         /* 0: they are not known */
     uint32_t pending, voter_count, heard_count;
-    bool is_outsider, is_decided;
+    /* The member that the host runs at a new address; 0: its address is listed.
+     * If the original responds too, the host only has a copy. */
+    uint64_t moved_id;
+    bool is_decided;
 };
 
 static bool hearing_is_retired(const struct hearing *h,
@@ -54,10 +57,10 @@ static void hearing_add(struct hearing *h, uint64_t id,
 {
     const struct member *m = members_find(&h->node->members, id);
     h->heard_count += m && !m->is_learner;
-    if (hearing_is_retired(h, ms)) {
+    if (hearing_is_retired(h, ms) || (id && id == h->moved_id)) {
         hearing_decide(h, true);
-    } else if (h->heard_count > h->voter_count / 2) {
-        hearing_decide(h, h->is_outsider && ms->removed_count);
+    } else if (h->heard_count > h->voter_count / 2 && h->moved_id == 0) {
+        hearing_decide(h, false);
     }
 }
 
@@ -89,11 +92,19 @@ static void hearing_on_response(void *ctx, int err, int status,
 void node_hearing_begin(struct node *n, const struct formation_report *r,
                         bool is_outsider)
 {
+    /* The member that has objected may be restarting now. */
+    if (r && r->lineage.history.id &&
+        r->lineage.history.id == n->host.overruled_history_id) {
+        return;
+    }
     struct hearing *h = mem_alloc(sizeof *h);
-    *h = (struct hearing){.node = n,
-                          .history_id = r ? r->lineage.history.id : 0,
-                          .pending = 1,
-                          .is_outsider = is_outsider};
+    *h = (struct hearing){
+        .node = n,
+        .history_id = r ? r->lineage.history.id : 0,
+        .pending = 1,
+        .moved_id = r && is_outsider && members_find(&n->members, r->member_id)
+                        ? r->member_id
+                        : 0};
     for (uint32_t i = 0; r && i < r->members.count; i++) {
         h->ids[h->id_count++] = r->members.list[i].id;
     }

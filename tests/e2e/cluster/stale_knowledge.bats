@@ -33,3 +33,20 @@ teardown() {
     mv "$BATS_TEST_TMPDIR"/{share,gone}
     run ! ctl member ok-to-stop
 }
+
+@test "a recovery at a new address stops the old majority, even after an earlier removal" {
+    local i url id
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    await_history_id
+    url=http://127.0.0.1:$(free_port)
+    wait_for 30 ctl member add spare --learner --peer-urls "$url"
+    id=$(ctl member list | grep -F "$url" | cut -d, -f1)
+    wait_for 30 ctl member remove "$id"
+    for i in 1 2 3; do node_stop "$i"; done
+    for i in 2 3; do node_start "$i" --initial-cluster "m1=$url,m2=$(peer_url 2),m3=$(peer_url 3)"; done
+    wait_for 30 ctl_on 2 put side old
+    node_start 1 --force-new-cluster --initial-cluster "m1=$url" --listen-peer-urls "$url" \
+        --initial-advertise-peer-urls "$url"
+    for i in 2 3; do wait_for 60 node_dead "$i"; done
+}
