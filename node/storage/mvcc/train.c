@@ -276,7 +276,7 @@ int mvcc_train_anew(MDB_txn *txn, const struct mvcc_tables *t,
     c->interval_bytes = 0;
     struct samples s = mvcc_train_no_samples();
     mvcc_train_sample_store(&s, txn, t, (struct mvcc_rev){0, 0}, INT64_MAX,
-                            2 * PLACES);
+                            PLACES);
     int err = mvcc_train_and_store(txn, t, c, s, slice_of(NULL, 0),
                                    ret_has_dictionary);
     return err || *ret_has_dictionary
