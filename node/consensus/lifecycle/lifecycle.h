@@ -63,7 +63,8 @@ struct lifecycle {
     int64_t restored_revision;
     bool is_restore_compared; /* by the hashes of all members */
     /* The store differs from that of a majority, or a repair has lost records,
-     * so the log must not be used to rebuild it. */
+     * so the log must not be used to rebuild it. This lasts as long as the log.
+     */
     bool store_differs;
     /* The term of the leader that has superseded this member's log, for
      * raft_config.log_term_min; 0: none has. */

@@ -196,10 +196,6 @@ void node_repair_tick(struct node *n)
         return;
     }
     n->repair.has_damaged_file = false;
-    if (n->state.store_differs) {
-        n->state.store_differs = false;
-        node_state_save(n);
-    }
     n->repair.repaired_s = clock_unix_s();
     log_warn("the store has been repaired; check the disk",
              LOG_STR("path", n->paths.store),
