@@ -22,6 +22,7 @@
 #include "base/rng.h"
 #include "lifecycle/lifecycle.h"
 #include "mvcc/mvcc.h"
+#include "proto/proto.h"
 #include "restore/restore.h"
 #include "wal/wal.h"
 
@@ -92,6 +93,28 @@ static int apply_until(struct mvcc *m, uint64_t last)
     return err;
 }
 
+/* The repair applies these entries. The last one is the compaction. */
+static void log_entry(struct wal *w, uint64_t index)
+{
+    struct buf request = BUF_INIT(SIZE_MAX), entry = BUF_INIT(SIZE_MAX);
+    struct slice key = name_of_key(key_of_entry(index));
+    uint32_t kind = ENTRY_PUT;
+    if (index > LOGGED) {
+        kind = ENTRY_COMPACTION;
+        proto_add_u64(&request, COMPACTION_REQUEST_REVISION, index);
+    } else if (is_deletion(index)) {
+        kind = ENTRY_DELETE_RANGE;
+        proto_add_message(&request, DELETE_RANGE_REQUEST_KEY, key);
+    } else {
+        proto_add_message(&request, PUT_REQUEST_KEY, key);
+        proto_add_message(&request, PUT_REQUEST_VALUE, value_of_entry(index));
+    }
+    proto_add_message(&entry, kind, buf_slice(&request));
+    wal_entry(w, 1, index, 0, buf_slice(&entry));
+    buf_release(&request);
+    buf_release(&entry);
+}
+
 void make_member(const char *directory)
 {
     struct kvdb *db;
@@ -109,7 +132,6 @@ void make_member(const char *directory)
     kvdb_close(db);
     pack_store(directory);
 
-    /* The entries are empty, because apply_change() derives their content. */
     const struct wal_config config = {.dir = "member/wal",
                                       .segment_bytes = 64 << 10,
                                       .no_fsync = true,
@@ -121,7 +143,7 @@ void make_member(const char *directory)
         exit(2);
     }
     for (uint64_t i = FLUSHED + 1; i <= LOGGED + 1; i++) {
-        wal_entry(w, 1, i, 0, slice_of("", 0));
+        log_entry(w, i);
     }
     wal_hard_state(w, 1, 1, LOGGED + 1);
     wal_submit(w, true);
