@@ -102,6 +102,9 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  LOG_UINT("entries", log->count - log->first));
     } else if (repair_has_peers(n, &n->joined)) {
         m->lacks_store = true;
+        if (n->state.store_differs) {
+            boot_log_hide_beginning(log);
+        }
         boot_log_without_store(log);
         m->has_damaged_file = file_mark(n->paths.damaged) == 0;
         m->log_base = log->store_least;

@@ -184,6 +184,13 @@ bool boot_log_is_complete(const struct boot_log *log)
     return log->oldest == 1 && log->installed == 0;
 }
 
+void boot_log_hide_beginning(struct boot_log *log)
+{
+    if (log->base_index == 0 && log->first < log->count) {
+        boot_log_drop_first(log);
+    }
+}
+
 void boot_log_without_store(struct boot_log *log)
 {
     log->lacks_store = true;

@@ -59,6 +59,8 @@ bool boot_log_is_empty(const struct boot_log *log);
 /* The log has every entry since index 1, so that a store can be rebuilt from
  * it. */
 bool boot_log_is_complete(const struct boot_log *log);
+/* Drops entry 1, so that no other member can build its store from this log. */
+void boot_log_hide_beginning(struct boot_log *log);
 /* The store is missing: start Raft from the log alone. */
 void boot_log_without_store(struct boot_log *log);
 /* Index of the last entry that may change keys, users or limits; 0: none. */
