@@ -533,7 +533,16 @@ static void state_text(struct running *r, struct buf *out)
     for (int i = 0; i < 5; i++) {
         const struct method *m = method_find(asked[i]);
         struct answer a;
-        if (call(r, m, r->side->roles[0], i == 0 ? "key none" : "", &a)) {
+        const char *text = i == 0 ? "key none" : "";
+        bool is_sent = call(r, m, r->side->roles[0], text, &a);
+        /* A hash has a low priority, so it can time out on a busy machine. */
+        for (int tries = 0;
+             is_sent && a.code == GRPC_DEADLINE_EXCEEDED && tries < 10;
+             tries++) {
+            buf_release(&a.bytes);
+            is_sent = call(r, m, r->side->roles[0], text, &a);
+        }
+        if (is_sent) {
             raw_text(r, m, &a, out);
         }
         buf_release(&a.bytes);

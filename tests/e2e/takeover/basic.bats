@@ -46,6 +46,7 @@ on_host() { # MEMBER COMMAND ARG...
     local member=$1
     shift
     case $1 in
+    env) ctl_on "$member" "${@:5}" ;; # cofrectl with its default endpoint
     systemctl) node_stop "$member" ;;
     etcd) start_as "$ETCD" "$member" "${@:3}" ;;
     etcdutl) "$ETCDUTL" "${@:2}" ;;
