@@ -68,7 +68,7 @@ var dimensions = []row{
 		variants: sizes{direct: 1000, secured: 0}},
 	{name: "writers-large", title: "concurrent writers of 1 MB", workload: writers(megabyte),
 		first: 8, last: 256, ceiling: 512,
-		variants: sizes{direct: 256, proxied: 0}},
+		variants: sizes{direct: 64, proxied: 0}},
 	{name: "pause", title: "pause while reading a list, s", workload: slowReader(withPause),
 		first: 8, last: 8, fresh: true,
 		variants: sizes{direct: 3, proxied: 3}},
