@@ -30,14 +30,14 @@ void node_stranded_rejected(struct node *n);
 /* Stops or restarts this member if the report shows that the cluster has
  * continued without it. */
 void node_stranded_compare(struct node *n, const struct formation_report *r,
-                           bool is_outsider);
+                           bool is_unlisted);
 
-/* ---- hearing.c: whether to believe a recovered host ---- */
+/* ---- fencing.c: whether to believe a recovered host ---- */
 
 /* Stops this member, unless its cluster has removed or replaced that host. `r`
- * is the host's report; NULL: not known. `is_outsider`: no member has its
+ * is the host's report; NULL: not known. `is_unlisted`: no member has its
  * address. */
-void node_hearing_begin(struct node *n, const struct formation_report *r,
-                        bool is_outsider);
+void node_fencing_begin(struct node *n, const struct formation_report *r,
+                        bool is_unlisted);
 
 #endif

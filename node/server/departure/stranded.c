@@ -34,7 +34,7 @@ static bool stranded_is_leaderless(struct node *n)
 }
 
 void node_stranded_compare(struct node *n, const struct formation_report *r,
-                           bool is_outsider)
+                           bool is_unlisted)
 {
     const struct lineage *theirs = &r->lineage;
     if (n->stopping || n->repair.lacks_store || n->store.mvcc == NULL ||
@@ -46,7 +46,7 @@ void node_stranded_compare(struct node *n, const struct formation_report *r,
     if (history_differs(&n->state.history, &theirs->history)) {
         if (formation_has_left_behind(theirs, &r->members, node_history_id(n),
                                       n->id)) {
-            node_hearing_begin(n, r, is_outsider);
+            node_fencing_begin(n, r, is_unlisted);
         }
     } else if (!r->has_leader || !(is_removed || stranded_is_leaderless(n))) {
         return;
@@ -97,7 +97,7 @@ void node_stranded_rejected(struct node *n)
             node_removed(n, true);
         }
     } else {
-        node_hearing_begin(n, NULL, false);
+        node_fencing_begin(n, NULL, false);
     }
 }
 

@@ -205,7 +205,7 @@ static void neighbours_compare(struct neighbour *o,
     }
     enum formation_relation before = o->relation;
     uint64_t history_id = r->lineage.history.id;
-    o->relation = history_id && history_id == n->host.overruled_history_id
+    o->relation = history_id && history_id == n->host.rejected_history_id
                       ? FORMATION_CONFLICT
                       : formation_compare(&own, r);
     if (o->relation == FORMATION_YIELDS && knows_all) {
@@ -356,11 +356,11 @@ static void neighbours_answered(void *ctx, int err, int status,
     if (err == 0 && status == 200) {
         formation_report_decode(body, &r);
     }
-    bool is_outsider = true;
+    bool is_unlisted = true;
     for (uint32_t i = 0; i < n->members.count; i++) {
-        is_outsider &= !neighbours_is_listed_at(&n->members.list[i], o->host);
+        is_unlisted &= !neighbours_is_listed_at(&n->members.list[i], o->host);
     }
-    node_stranded_compare(n, &r, is_outsider);
+    node_stranded_compare(n, &r, is_unlisted);
     /* A member that is joining cannot know whether its cluster has data. */
     if (n->has_joined) {
         o->is_known = true;

@@ -27,7 +27,7 @@ static struct checkpoints *revisions_checkpoints(struct node *n)
     return &n->repair.checkpoints;
 }
 
-static bool revisions_is_judge(const struct node *n)
+static bool revisions_should_compare(const struct node *n)
 {
     return !n->stopping && !n->repair.lacks_store && n->store.mvcc &&
            replica_status(n->replica)->role == RAFT_LEADER &&
@@ -55,7 +55,7 @@ void revisions_report(struct node *n, Pbf__Report *r)
 enum survey_agreement revisions_compare(struct node *n, const Pbf__Report *r)
 {
     enum survey_agreement result = SURVEY_UNCOMPARED;
-    if (!revisions_is_judge(n) || !revisions_has_same_log(n, r) ||
+    if (!revisions_should_compare(n) || !revisions_has_same_log(n, r) ||
         r->n_checkpoint_indexes != CHECKPOINT_SLOTS ||
         r->n_checkpoint_revisions != CHECKPOINT_SLOTS) {
         return result;
@@ -89,7 +89,7 @@ void revisions_tick(struct node *n)
             differing[count++] = s->peers[i]->id;
         }
     }
-    if (count == 0 || !revisions_is_judge(n)) {
+    if (count == 0 || !revisions_should_compare(n)) {
         s->revisions_refresh = 0;
     } else if (s->revisions_refresh == 0) {
         /* Fresh reports of all members show which one is wrong. */

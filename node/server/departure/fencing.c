@@ -13,7 +13,7 @@
 
 enum { REQUEST_TIMEOUT_MS = 2000 };
 
-struct hearing {
+struct fencing {
     struct node *node;
     uint64_t history_id;       /* of the recovered cluster */
     uint64_t ids[MEMBERS_MAX]; /* its members */
@@ -25,102 +25,102 @@ struct hearing {
     bool is_decided;
 };
 
-static bool hearing_is_retired(const struct hearing *h,
+static bool fencing_is_retired(const struct fencing *f,
                                const struct members *ms)
 {
-    bool is_retired = h->id_count == 0 && ms->removed_count;
-    for (uint32_t i = 0; i < h->id_count; i++) {
-        is_retired |= members_is_removed(ms, h->ids[i]);
+    bool is_retired = f->id_count == 0 && ms->removed_count;
+    for (uint32_t i = 0; i < f->id_count; i++) {
+        is_retired |= members_is_removed(ms, f->ids[i]);
     }
     return is_retired && !HAS_BUG(LIFE_RETIRED_BELIEVED);
 }
 
-static void hearing_decide(struct hearing *h, bool stays)
+static void fencing_decide(struct fencing *f, bool stays)
 {
-    struct node *n = h->node;
-    if (h->is_decided || n->stopping) {
+    struct node *n = f->node;
+    if (f->is_decided || n->stopping) {
         return;
     }
-    h->is_decided = true;
+    f->is_decided = true;
     if (!stays) {
         node_removed(n, true);
-    } else if (h->id_count) {
-        n->host.overruled_history_id = h->history_id;
+    } else if (f->id_count) {
+        n->host.rejected_history_id = f->history_id;
     } else {
         node_stranded_ask(n); /* The host's report names its members. */
     }
 }
 
 /* `ms` is the member list that the member `id` of this history has. */
-static void hearing_add(struct hearing *h, uint64_t id,
+static void fencing_add(struct fencing *f, uint64_t id,
                         const struct members *ms)
 {
-    const struct member *m = members_find(&h->node->members, id);
-    h->heard_count += m && !m->is_learner;
-    if (hearing_is_retired(h, ms) || (id && id == h->moved_id)) {
-        hearing_decide(h, true);
-    } else if (h->heard_count > h->voter_count / 2 && h->moved_id == 0) {
-        hearing_decide(h, false);
+    const struct member *m = members_find(&f->node->members, id);
+    f->heard_count += m && !m->is_learner;
+    if (fencing_is_retired(f, ms) || (id && id == f->moved_id)) {
+        fencing_decide(f, true);
+    } else if (f->heard_count > f->voter_count / 2 && f->moved_id == 0) {
+        fencing_decide(f, false);
     }
 }
 
-static void hearing_release(struct hearing *h)
+static void fencing_release(struct fencing *f)
 {
-    if (--h->pending == 0) {
-        hearing_decide(h, false);
-        free(h);
+    if (--f->pending == 0) {
+        fencing_decide(f, false);
+        free(f);
     }
 }
 
-static void hearing_on_response(void *ctx, int err, int status,
+static void fencing_on_response(void *ctx, int err, int status,
                                 const char *cluster_id, struct slice body)
 {
-    struct hearing *h = ctx;
-    const struct node *n = h->node;
+    struct fencing *f = ctx;
+    const struct node *n = f->node;
     struct formation_report r;
     if (err == 0 && status == 200 && formation_report_decode(body, &r) == 0) {
         if (r.state == FORMATION_MEMBER &&
             r.members.cluster_id == n->cluster_id &&
             !history_differs(&n->state.history, &r.lineage.history)) {
-            hearing_add(h, r.member_id, &r.members);
+            fencing_add(f, r.member_id, &r.members);
         }
         formation_report_release(&r);
     }
-    hearing_release(h);
+    fencing_release(f);
 }
 
-void node_hearing_begin(struct node *n, const struct formation_report *r,
-                        bool is_outsider)
+void node_fencing_begin(struct node *n, const struct formation_report *r,
+                        bool is_unlisted)
 {
     /* The member that has objected may be restarting now. */
     if (r && r->lineage.history.id &&
-        r->lineage.history.id == n->host.overruled_history_id) {
+        r->lineage.history.id == n->host.rejected_history_id) {
         return;
     }
-    struct hearing *h = mem_alloc(sizeof *h);
-    *h = (struct hearing){
+    struct fencing *f = mem_alloc(sizeof *f);
+    *f = (struct fencing){
         .node = n,
         .history_id = r ? r->lineage.history.id : 0,
         .pending = 1,
-        .moved_id = r && is_outsider && members_find(&n->members, r->member_id)
+        .moved_id = r && is_unlisted && members_find(&n->members, r->member_id)
                         ? r->member_id
                         : 0};
     for (uint32_t i = 0; r && i < r->members.count; i++) {
-        h->ids[h->id_count++] = r->members.list[i].id;
+        f->ids[f->id_count++] = r->members.list[i].id;
     }
     for (uint32_t i = 0; i < n->members.count; i++) {
-        h->voter_count += !n->members.list[i].is_learner;
+        f->voter_count += !n->members.list[i].is_learner;
     }
-    hearing_add(h, n->id, &n->members);
-    for (uint32_t i = 0; i < n->members.count && !h->is_decided && !n->stopping;
+    fencing_add(f, n->id, &n->members);
+    for (uint32_t i = 0; i < n->members.count && !f->is_decided && !n->stopping;
          i++) {
         const struct member *m = &n->members.list[i];
         struct url url;
         if (m->id != n->id && node_member_url(n, m, &url)) {
-            h->pending++;
+            f->pending++;
             node_fetch(n, &url, "GET", PEER_HOST_PATH, NULL, slice_of(NULL, 0),
-                       REQUEST_TIMEOUT_MS, hearing_on_response, h);
+                       REQUEST_TIMEOUT_MS, fencing_on_response, f);
         }
     }
-    hearing_release(h);
+    fencing_release(f);
 }
