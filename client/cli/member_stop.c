@@ -11,8 +11,9 @@ enum { PAUSE_US = 500000, TEXT_COLUMNS = 1024 };
 enum { STATUS_STALE = -1, STALE_TRIES_MAX = 30 };
 
 /* Returns the exit status, and appends its reason. The linearizable member list
- * shows that the responding member knows all membership changes. */
-static int member_stop_check(struct cli *x, uint64_t began_ns, struct buf *why)
+ * shows that the responding member knows all membership changes. Only checks of
+ * the witness after `since_ns` count. */
+static int member_stop_check(struct cli *x, uint64_t since_ns, struct buf *why)
 {
     Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
     Pbf__ListRequest findings = PBF__LIST_REQUEST__INIT;
@@ -20,7 +21,7 @@ static int member_stop_check(struct cli *x, uint64_t began_ns, struct buf *why)
     request.linearizable = true;
     findings.probes_witness = true;
     int code = cli_try_call(x->client, &request.base, NULL);
-    uint64_t waited_ms = (clock_now_ns() - began_ns) / 1000000;
+    uint64_t waited_ms = (clock_now_ns() - since_ns) / 1000000;
     code = code ? code : cli_try_call(x->client, &findings.base, &reply);
     if (code == COFRE_UNIMPLEMENTED) {
         cli_exit(CLI_EXIT_ERROR,
@@ -67,17 +68,19 @@ static void member_stop_run(struct cli *x, int argc, char **argv)
     x->client = cli_open_one(x, buf_text(&text));
     cofre_set_failed(x->client, NULL, NULL);
     int stale_count = 0;
-    for (uint64_t began_ns = clock_now_ns();; usleep(PAUSE_US)) {
+    uint64_t began_ns = clock_now_ns(), unsafe_ns = began_ns;
+    for (;; usleep(PAUSE_US)) {
         text.size = 0;
-        int status = member_stop_check(x, began_ns, &text);
+        int status = member_stop_check(x, unsafe_ns, &text);
         if (status == STATUS_STALE && ++stale_count < STALE_TRIES_MAX) {
             continue;
         }
         if (status == 0) {
             break;
         }
-        if ((int64_t)(clock_now_ns() - began_ns) >=
-            pflag_int(&x->flags, "wait")) {
+        unsafe_ns = clock_now_ns();
+        stale_count = 0;
+        if ((int64_t)(unsafe_ns - began_ns) >= pflag_int(&x->flags, "wait")) {
             cli_exit(status == STATUS_STALE ? CLI_EXIT_UNMET : status,
                      "do not stop a node: %s", buf_text(&text));
         }
