@@ -357,6 +357,7 @@ int restore_repair(const char *copy,
     char *snapshot = mem_printf("%s/member/repair.db", copy);
     /* A member that waits for a new store has moved its own aside. */
     char *aside = mem_printf("%s/member/store.damaged.mdb", copy);
+    kvdb_try_catch_faults();
     int err =
         access(store, F_OK) == 0 || rename(aside, store) == 0
             ? restore_repair_read_old(store, snapshot, &losses)

@@ -100,7 +100,8 @@ static size_t replay_try(const struct replay *r, const char *path)
                                         .db = &s.db,
                                         .lessor = lessor,
                                         .hooks.clock_ms = replay_clock_ms};
-    if (mvcc_recover(s.mvcc) == 0 && lease_load(lessor, s.db) == 0 &&
+    if (mvcc_check_index(s.mvcc) == 0 && mvcc_recover(s.mvcc) == 0 &&
+        lease_load(lessor, s.db) == 0 &&
         mvcc_each_leased(s.mvcc, lease_attach_row, lessor) == 0 &&
         apply_new(&config, &a) == 0) {
         kvdb_get(s.db, KVDB_STATE, slice_str(LINEAGE_ROW), &row);

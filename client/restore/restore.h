@@ -207,9 +207,10 @@ struct restore_lost {
 };
 /* Replaces the damaged store in a copied data directory by a new one with all
  * intact records, and calls `lost` for the others. The index is built anew, so
- * this also helps if no record is damaged. Damaged pages may crash the process.
- * *ret_has_peers is set if records are lost: the cluster has other members.
- * ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO, ERR_NO_SPACE. */
+ * this also helps if no record is damaged. Calls kvdb_try_catch_faults(), but
+ * damaged metadata may still crash the process. *ret_has_peers is set if
+ * records are lost: the cluster has other members. ERR_NOT_FOUND, ERR_CORRUPT,
+ * ERR_IO, ERR_NO_SPACE. */
 int restore_repair(const char *copy,
                    void (*lost)(void *ctx, const struct restore_lost *),
                    void *ctx, bool *ret_has_peers);

@@ -408,6 +408,54 @@ static enum outcome try_log(const char *directory, uint32_t right, bool ends)
     return r.crc == right ? RIGHT : ends && r.count < ENTRIES ? CUT_OFF : WRONG;
 }
 
+/* ---- the pages without which a repair fails ---- */
+
+struct comparison {
+    const struct buf *whole, *damaged;
+    bool differs;
+};
+
+static void compare_page(struct comparison *c, size_t offset)
+{
+    size_t size = (size_t)getpagesize(), at = offset - offset % size;
+    c->differs |= at + size > c->damaged->size ||
+                  memcmp(c->whole->data + at, c->damaged->data + at, size) != 0;
+}
+
+static int compare_page_of_row(void *ctx, struct slice key, struct slice value)
+{
+    uint64_t offset;
+    if (!kvdb_find_place(key.data, &offset)) {
+        exit(2);
+    }
+    compare_page(ctx, offset);
+    return 0;
+}
+
+/* LMDB's two headers, the list of tables, which is the last page of a packed
+ * file, and the tables that hold no keys. */
+static bool is_metadata_damaged(const struct buf *whole,
+                                const struct buf *damaged)
+{
+    const struct kvdb_config config = {.path = "crashed/store.mdb",
+                                       .no_fsync = true,
+                                       .no_thread = true,
+                                       .fatal = storage_failed};
+    struct comparison c = {whole, damaged};
+    struct kvdb *db;
+    if (kvdb_open(&config, &db) != 0) {
+        exit(2);
+    }
+    compare_page(&c, 0);
+    compare_page(&c, (size_t)getpagesize());
+    compare_page(&c, whole->size - 1);
+    for (int table = KVDB_STATE; table < KVDB_TABLE_COUNT; table++) {
+        kvdb_each(db, table, compare_page_of_row, &c);
+    }
+    kvdb_close(db);
+    return c.differs;
+}
+
 /* ---- each in a process of its own ---- */
 
 struct subject {
@@ -432,6 +480,9 @@ static bool try_one(const struct subject *s, const char *directory,
     }
     bool ends = damage(&files, &rng, text);
     write_files(directory, &files);
+    bool may_fail = s->try ? s->try == try_store
+                           : is_metadata_damaged(&s->files.list[0].bytes,
+                                                 &files.list[0].bytes);
     for (int i = 0; i < files.count; i++) {
         buf_release(&files.list[i].bytes);
     }
@@ -446,8 +497,9 @@ static bool try_one(const struct subject *s, const char *directory,
     bool is_over = WIFEXITED(status) && WEXITSTATUS(status) < OUTCOMES;
     bool is_stopped = WIFSIGNALED(status) && WTERMSIG(status) != SIGALRM;
     counts[is_over ? WEXITSTATUS(status) : OUTCOMES]++;
-    if ((is_over && WEXITSTATUS(status) != WRONG) ||
-        (is_stopped && s->try != try_log)) {
+    bool has_failed =
+        is_stopped || (is_over && WEXITSTATUS(status) == BEYOND_REPAIR);
+    if (has_failed ? may_fail : is_over && WEXITSTATUS(status) != WRONG) {
         return true;
     }
     printf("not ok %s, seed %llu: %s: %s\n", s->name, (unsigned long long)seed,
@@ -472,11 +524,6 @@ static unsigned try_all(const struct subject *s, const char *directory,
         }
     }
     printf(" %u stopped the process\n", counts[OUTCOMES]);
-    /* Only truncation and the few pages of metadata may defeat a repair. */
-    if (!s->try && counts[BEYOND_REPAIR] + counts[OUTCOMES] > 10 + count / 4) {
-        printf("not ok %s: too many repairs have failed\n", s->name);
-        failed++;
-    }
     return failed;
 }
 

@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -162,4 +163,20 @@ void kvdb_try_abort(const char *text)
         kvdb_note_damage(NULL, "%s", text);
         longjmp(*try_exit, 1);
     }
+}
+
+static void kvdb_try_on_fault(int number)
+{
+    kvdb_try_abort("a page has an invalid offset");
+    /* The instruction repeats, and kills the process. */
+    signal(number, SIG_DFL);
+}
+
+void kvdb_try_catch_faults(void)
+{
+    /* longjmp() would leave the signal blocked. */
+    const struct sigaction action = {.sa_handler = kvdb_try_on_fault,
+                                     .sa_flags = SA_NODEFER};
+    sigaction(SIGSEGV, &action, NULL);
+    sigaction(SIGBUS, &action, NULL);
 }

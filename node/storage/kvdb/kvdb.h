@@ -332,6 +332,9 @@ int kvdb_check_large_row(MDB_val value);
  * to the store. longjmp() may leave it, so the caller has to close the cursors.
  */
 int kvdb_try(int (*read)(void *ctx), void *ctx);
+/* Makes kvdb_try() also survive SIGSEGV and SIGBUS. Only for a short-lived
+ * process that reads a store that is known to be damaged. */
+void kvdb_try_catch_faults(void);
 
 /* ---- store.c ---- */
 /* Whether this thread is in a write transaction. There LMDB trusts the pages

@@ -81,6 +81,9 @@ int mvcc_open(const struct mvcc_config *config, struct mvcc **ret_mvcc);
  * only_snapshots. It may then be written to. After an error it must be closed.
  * ERR_CORRUPT, ERR_IO. */
 int mvcc_recover(struct mvcc *m);
+/* Reads the whole index, because a write to a damaged one can crash LMDB. The
+ * store must be closed after ERR_CORRUPT. */
+int mvcc_check_index(struct mvcc *m);
 /* Completes the flushes that were requested, and waits for running jobs
  * (kvdb_drain()); other callbacks get ERR_CANCELED. Snapshots must be closed
  * before the kvdb. */

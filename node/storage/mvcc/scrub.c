@@ -138,3 +138,14 @@ int mvcc_scrub_read(struct mvcc_scrub *s, uint64_t bytes)
     }
     return err;
 }
+
+static int mvcc_scrub_walk_index(void *ctx)
+{
+    const struct mvcc *m = ctx;
+    return mvcc_index_check_rows(kvdb_reader(m->db), m->tables.index);
+}
+
+int mvcc_check_index(struct mvcc *m)
+{
+    return kvdb_try(mvcc_scrub_walk_index, m);
+}
