@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <pthread.h>
 #include <signal.h>
@@ -19,6 +18,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
+#include "base/file.h"
 #include "base/mem.h"
 
 /* Prefix of all names, by which a later command finds abandoned files. */
@@ -41,20 +41,13 @@ static sigset_t signals; /* signals that await_signal() handles */
 
 /* ---- removal ---- */
 
-static int scratch_remove_one(const char *path, const struct stat *st, int kind,
-                              struct FTW *at)
-{
-    remove(path);
-    return 0;
-}
-
 /* Retries, because after a signal another thread may still be creating files in
  * the directory. */
 static void remove_all(const char *path)
 {
     struct stat st;
     for (int i = 0; i < REMOVE_TRIES_MAX && lstat(path, &st) == 0; i++) {
-        nftw(path, scratch_remove_one, 16, FTW_DEPTH | FTW_PHYS);
+        file_remove_tree(path);
     }
 }
 

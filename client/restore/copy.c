@@ -2,7 +2,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,18 +140,31 @@ static uint64_t disk_usage(const char *directory, int depth)
     return sum;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type,
-                      struct FTW *at)
-{
-    return remove(path);
-}
-
 static int remove_directory(const char *path)
 {
-    return nftw(path, remove_one, DEPTH_MAX, FTW_DEPTH | FTW_PHYS) == 0 ||
-                   errno == ENOENT
-               ? 0
-               : restore_copy_fail(path);
+    return file_remove_tree(path) == 0 ? 0 : restore_copy_fail(path);
+}
+
+/* Besides member/, the data directory may have a link through which --wal-dir
+ * reaches the log. */
+static int copy_links(const char *from, const char *to)
+{
+    struct dirent *e;
+    DIR *dir = opendir(from);
+    int err = dir ? 0 : restore_copy_fail(from);
+    while (!err && (e = readdir(dir))) {
+        char target[PATH_MAX] = "";
+        char *link = mem_printf("%s/%s", to, e->d_name);
+        if (readlinkat(dirfd(dir), e->d_name, target, sizeof target - 1) > 0 &&
+            symlink(target, link) != 0 && errno != EEXIST) {
+            err = restore_copy_fail(link);
+        }
+        free(link);
+    }
+    if (dir) {
+        closedir(dir);
+    }
+    return err;
 }
 
 int restore_place_log(const char *data_dir, const char *wal_dir,
@@ -177,6 +189,7 @@ int restore_place_log(const char *data_dir, const char *wal_dir,
         free(place);
     }
     free(log);
+    err = err ? err : copy_links(data, copy);
     return err ? err : restore_sync_all(copy);
 }
 

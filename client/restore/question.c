@@ -8,6 +8,7 @@
 
 #include "base/endian.h"
 #include "base/err.h"
+#include "base/file.h"
 #include "base/idmap.h"
 #include "base/mem.h"
 #include "internal.h"
@@ -24,7 +25,7 @@ static void scratch_close(struct scratch *s)
 {
     restore_store_close(&s->store);
     if (s->directory) {
-        restore_directory_remove(s->directory);
+        file_remove_tree(s->directory);
     }
     free(s->directory);
     free(s->path);

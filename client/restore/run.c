@@ -272,11 +272,11 @@ static int make_directories(struct restore *r)
                              : mem_printf("%s/wal", r->part);
     int err = restore_directory_make(o->data_dir, &r->made);
     if (err == 0) {
-        restore_directory_remove(r->part); /* left by an interrupted restore */
+        file_remove_tree(r->part); /* left by an interrupted restore */
         err = restore_directory_make(r->part, &made);
     }
     if (err == 0 && r->own_wal) {
-        restore_directory_remove(r->wal_part);
+        file_remove_tree(r->wal_part);
         err = restore_directory_make(r->wal_part, &made);
     }
     return err;
@@ -298,7 +298,7 @@ static int restore_run_put_in_place(struct restore *r)
                            r->member, strerror(errno));
     }
     if (err != 0 && r->own_wal) {
-        restore_directory_remove(wal_dir);
+        file_remove_tree(wal_dir);
     }
     return err ? err : restore_directory_sync(r->o->data_dir);
 }
@@ -308,9 +308,9 @@ static void remove_parts(struct restore *r)
     if (r->part == NULL) {
         return;
     }
-    restore_directory_remove(r->part);
+    file_remove_tree(r->part);
     if (r->own_wal) {
-        restore_directory_remove(r->wal_part);
+        file_remove_tree(r->wal_part);
     }
     if (r->made) {
         rmdir(r->o->data_dir);

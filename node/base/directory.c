@@ -1,7 +1,9 @@
-/* Creates directories. */
+/* Creates and removes directories. */
 #include <errno.h>
+#include <ftw.h>
 #include <libgen.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -80,4 +82,21 @@ int file_make_directory(const char *path, bool *ret_made)
         return S_ISDIR(st.st_mode) ? 0 : -1;
     }
     return -1;
+}
+
+static int file_remove_entry(const char *path, const struct stat *st, int kind,
+                             struct FTW *at)
+{
+    /* Anything that remains makes the removal of the top directory fail. */
+    return remove(path) != 0 && at->level == 0 ? -1 : 0;
+}
+
+int file_remove_tree(const char *path)
+{
+    enum { OPEN_DIRECTORIES_MAX = 16 };
+    return nftw(path, file_remove_entry, OPEN_DIRECTORIES_MAX,
+                FTW_DEPTH | FTW_PHYS) == 0 ||
+                   errno == ENOENT
+               ? 0
+               : -1;
 }

@@ -39,6 +39,10 @@ int file_read_rest(int fd, struct buf *to);
  * or -1. */
 int file_make_directory(const char *path, bool *ret_made);
 
+/* Removes a file or a directory with its contents, if it exists. Continues
+ * after an error, and does not follow symbolic links. 0 or -1. */
+int file_remove_tree(const char *path);
+
 /* The directory that contains a file or directory. The caller frees the path.
  */
 char *file_directory_of(const char *path);

@@ -1,7 +1,6 @@
 /* Creates, checks, syncs and deletes directories. */
 #include <dirent.h>
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +11,7 @@
 #include "base/mem.h"
 #include "takeover.h"
 
-enum { DIRECTORIES_OPEN_MAX = 16, MB = 1000000 };
+enum { MB = 1000000 };
 
 static int restore_directory_fail_errno(const char *what, const char *path)
 {
@@ -75,17 +74,4 @@ int restore_directory_sync_above(const char *path)
     int err = restore_directory_sync(parent);
     free(parent);
     return err;
-}
-
-static int restore_directory_remove_one(const char *path, const struct stat *st,
-                                        int kind, struct FTW *at)
-{
-    remove(path);
-    return 0;
-}
-
-void restore_directory_remove(const char *path)
-{
-    nftw(path, restore_directory_remove_one, DIRECTORIES_OPEN_MAX,
-         FTW_DEPTH | FTW_PHYS);
 }

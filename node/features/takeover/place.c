@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "etcd_log.h"
 #include "takeover.h"
@@ -103,8 +104,8 @@ void place_release(struct place *p)
 
 void place_abandon(struct place *p)
 {
-    restore_directory_remove(p->part_log);
-    restore_directory_remove(p->part);
+    file_remove_tree(p->part_log);
+    file_remove_tree(p->part);
 }
 
 int place_begin(struct place *p)
@@ -118,8 +119,7 @@ int place_begin(struct place *p)
                                  snap)
                   : 0;
     free(snap);
-    restore_directory_remove(
-        p->new); /* a directory or, if moves_files, a file */
+    file_remove_tree(p->new); /* a directory or, if moves_files, a file */
     place_abandon(p);
     return err ? err : restore_directory_make(p->part, &made);
 }

@@ -67,7 +67,5 @@ int restore_directory_check_room(const char *path, uint64_t needed);
 int restore_directory_sync(const char *path);
 /* Syncs the directory that contains `path`. */
 int restore_directory_sync_above(const char *path);
-/* Deletes the directory with all its content, if it exists. */
-void restore_directory_remove(const char *path);
 
 #endif

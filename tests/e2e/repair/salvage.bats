@@ -192,8 +192,10 @@ put_if() { # COMPARISON KEY VALUE
 @test "a repair keeps a separate log where the flags expect it" {
     local log
     cluster_init 1
-    for log in "$DIR/log" "$DIR/1.data/logs/wal"; do
+    for log in "$DIR/log" "$DIR/1.data/logs/wal" "$DIR/1.data/link/wal"; do
         rm -rf "$DIR/1.data"
+        mkdir -p "$DIR/1.data" "$DIR/disk"
+        ln -s ../disk "$DIR/1.data/link"
         cluster_start --wal-dir "$log"
         ctl put other 1
         ctl put victim q7Zp0xKw93
