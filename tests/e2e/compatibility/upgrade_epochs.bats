@@ -103,3 +103,17 @@ backups_have() { # COFRECTL KEY
     "$COFRECTL" backup fetch "$DIR/backups" "$DIR/state.db"
     is 4 "$("$COFRECTL" snapshot status "$DIR/state.db" -w json | jq .revision)"
 }
+
+# A node counts half of `ulimit -d`, so these keys take a quarter of its memory.
+@test "an upgraded member accepts a large deletion next to an old one" {
+    PROGRAM=$folder/cofre start_cluster 2
+    seq -f 'key-%0360g=' 64000 >"$DIR/keys.env"
+    ctl --command-timeout 120s import "$DIR/keys.env" large/
+    printf '#!/bin/sh\nulimit -d 262144\nexec "%s" "$@"\n' "$COFRE" >"$DIR/small"
+    chmod +x "$DIR/small"
+    node_stop 1
+    COFRE=$DIR/small node_start 1
+    wait_for 60 node_healthy 1
+    wait_for 30 ctl_on 1 --command-timeout 120s del --prefix large/
+    has "$(ctl_on 2 --command-timeout 120s get --prefix large/ --limit 1 -w fields)" '"Count" : 0'
+}
