@@ -163,16 +163,10 @@ static void api_auth_start(struct password_job *s, struct api_tenant *t)
 /* ---- new passwords ---- */
 
 /* Proposes the request with the hash, in base64, in place of the password. */
-static void propose_hash(struct password_job *s)
+static void propose_password(struct password_job *s, struct slice hash)
 {
     bool is_new = s->field == ENTRY_AUTH_USER_ADD;
-    struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX), text = BUF_INIT(1000);
-    if (s->err) {
-        grpc_finish(s->base.call, GRPC_UNKNOWN,
-                    "bcrypt: password length exceeds 72 bytes");
-        return;
-    }
-    text_base64(&text, slice_str(s->made));
+    struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
     proto_add_bytes(&entry, AUTH_USER_ADD_REQUEST_NAME, s->name);
     if (is_new && s->options.data) {
         proto_add_message(&entry, AUTH_USER_ADD_REQUEST_OPTIONS, s->options);
@@ -180,9 +174,21 @@ static void propose_hash(struct password_job *s)
     proto_add_bytes(&entry,
                     is_new ? AUTH_USER_ADD_REQUEST_HASHED_PASSWORD
                            : AUTH_USER_CHANGE_PASSWORD_REQUEST_HASHED_PASSWORD,
-                    buf_slice(&text));
+                    hash);
     api_propose(&s->base, s->field, buf_slice(&entry), api_respond_applied);
     buf_release(&entry);
+}
+
+static void propose_hash(struct password_job *s)
+{
+    struct buf text = BUF_INIT(1000);
+    if (s->err) {
+        grpc_finish(s->base.call, GRPC_UNKNOWN,
+                    "bcrypt: password length exceeds 72 bytes");
+        return;
+    }
+    text_base64(&text, slice_str(s->made));
+    propose_password(s, buf_slice(&text));
     buf_release(&text);
 }
 
@@ -214,6 +220,15 @@ static void auth_hash_then_propose(struct grpc_call *call, uint32_t field,
     s->field = field;
     s->cost = s->base.api->config.bcrypt_cost;
     s->done = propose_hash;
+    struct slice hash =
+        fields[AUTH_USER_CHANGE_PASSWORD_REQUEST_HASHED_PASSWORD];
+    /* As in etcd, only a change of password can supply the hash. An empty hash
+     * matches no password. */
+    if (field == ENTRY_AUTH_USER_CHANGE_PASSWORD &&
+        (hash.size || password.size == 0)) {
+        propose_password(s, hash);
+        return;
+    }
     if (auth_says_no_password(options)) {
         propose_hash(s); /* with an empty hash, which is never compared */
         return;
