@@ -88,15 +88,16 @@ USES_lifecycle := formation
 USES_findings := proto replica
 USES_peer := proto net http1 raft snapshot
 
-IN_state := auth lease watch quota limit apply
+IN_state := auth authfile lease watch quota limit apply
 USES_auth := proto kvdb
+USES_authfile := proto auth
 USES_lease := proto kvdb
 USES_watch := proto mvcc
 USES_limit := proto kvdb mvcc auth lease quota
 USES_apply := proto v2entry mvcc lease auth limit kvdb
 
 IN_api := api admin
-USES_api := proto net grpc kvdb snapshot mvcc lease auth watch quota limit apply replica
+USES_api := proto net grpc kvdb snapshot mvcc lease auth authfile watch quota limit apply replica
 USES_admin := net h2 grpc
 
 IN_server := config server
@@ -116,7 +117,7 @@ CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
 USES_backup := client grpc proto s3 lineage restore times
-USES_cli := $(USES_client) client backup pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
+USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib
@@ -224,6 +225,10 @@ COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/nul
 $(BUILD)/gen/commit.h: FORCE
 	@mkdir -p $(@D); echo '#define COFRE_COMMIT "$(or $(COMMIT),unknown)"' >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 $(FLAVOURS:%=$(BUILD)/%/node/server/config/version.o): $(BUILD)/gen/commit.h
+
+$(BUILD)/gen/production/files.h: $(addprefix deploy/production/,embed.sh cofre.env settings.env compose.yml manage.sh)
+	@mkdir -p $(@D); $^ >$@
+$(FLAVOURS:%=$(BUILD)/%/client/cli/init.o): $(BUILD)/gen/production/files.h
 
 # The feature list, rewritten only when its content changes. Tests also link nodes with other lists: gen/features/none.c, all.c, without-NAME.c.
 features_of = $(if $(filter chosen,$(1)),$(FEATURES),$(if $(filter none,$(1)),,$(foreach f,$(ALL_FEATURES),$(if $(filter $(1:without-%=%),$(f) $(NEEDS_$(f))),,$(f)))))

@@ -109,6 +109,7 @@ sim-witness: $(BUILD)/witness_runs
 # Fuzzing: tests/fuzz/NAME.c is a target. FUZZ_NAME lists the modules that it links, WITH_NAME files of tests/fuzz/lib, WRAP_NAME functions that it replaces. make fuzz TIME=seconds for each; TARGETS='wal json' runs two.
 FUZZ_age := backup
 FUZZ_audit := audit api
+FUZZ_authfile := authfile
 FUZZ_changes := backup
 FUZZ_cofrectl := cli
 WRAP_cofrectl := cli_exit pflag_init pflag_release

@@ -90,4 +90,4 @@ const struct cli_command cli_auth = {
         CLI_COMMAND(&cli_auth, "status", NULL,
                     "Shows whether authentication is enabled", NULL,
                     auth_run_status),
-        NULL}};
+        &cli_auth_apply, &cli_auth_export, NULL}};

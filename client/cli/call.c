@@ -13,6 +13,7 @@
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
+#include "proto/users.pb-c.h"
 #include "search/rpcs.h"
 #include "timeline/rpcs.h"
 

@@ -252,6 +252,30 @@ static void run_client(struct cli *x, int argc, char **argv)
     cert_make_signed(x, &r);
 }
 
+static void cert_run_revoke(struct cli *x, int argc, char **argv)
+{
+    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
+    if (argc != 1) {
+        cli_refuse_usage(x, "cert revoke requires one certificate file");
+    }
+    cli_begin_local(x, CLI_TEXT_ONLY);
+    const char *ca_path = pflag_text(&x->flags, "ca");
+    const char *dir = cli_directory_of(x, *ca_path ? ca_path : argv[0]);
+    const char *list = arena_printf(&x->flags.arena, "%s/" CLI_CERT_CRL, dir);
+    struct pki_pair *cert = cli_cert_read(argv[0]), *ca = cli_cert_ca(x, dir);
+    if (!pki_has_cert(cert) || pki_is_ca(cert)) {
+        cli_exit(CLI_EXIT_INVALID_INPUT,
+                 "%s is not the certificate of a node or a client", argv[0]);
+    }
+    int err = pki_revoke(list, argv[0], ca, &why);
+    if (err) {
+        cli_cert_fail(err, &why);
+    }
+    printf("%s now lists %s; copy the list to every node.\n", list, argv[0]);
+    pki_free(cert);
+    pki_free(ca);
+}
+
 /* ---- commands ---- */
 
 #define MAKE_FLAGS                                                             \
@@ -270,6 +294,8 @@ static const struct pflag signed_flags[] = {
     CLI_CERT_CA_FLAGS,
     {"days", PFLAG_INT, "365", "validity period in days"},
     {NULL}};
+
+static const struct pflag revoke_flags[] = {CLI_CERT_CA_FLAGS, {NULL}};
 
 static const struct cli_command ca_command = {
     .name = "ca",
@@ -308,4 +334,7 @@ const struct cli_command cli_cert = {
         CLI_COMMAND(&cli_cert, "client", "[options] <name>",
                     "Creates a client certificate for a user, such as root",
                     signed_flags, run_client),
+        CLI_COMMAND(&cli_cert, "revoke", "[options] <certificate>",
+                    "Adds a certificate to revoked.crl, next to the CA",
+                    revoke_flags, cert_run_revoke),
         &cli_cert_renew, &cli_cert_show, NULL}};

@@ -24,6 +24,8 @@ uint32_t cli_cert_days(struct cli *x, uint32_t initial);
 
 enum { CLI_CERT_DAYS = 365, CLI_CERT_CA_DAYS = 3650, CLI_CERT_WHY_MAX = 4096 };
 
+#define CLI_CERT_CRL "revoked.crl"
+
 #define CLI_CERT_CA_FLAGS                                              \
     {"ca", PFLAG_STRING, "",                                           \
      "certificate file of the signing CA (default ca.pem)"},           \

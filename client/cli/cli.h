@@ -179,6 +179,9 @@ const char *cli_flags_parse(struct cli *x, int *argc, char **argv);
  * variables, or from the current context, which does not. */
 void cli_context_apply(struct cli *x);
 
+/* ---- as_member.c ---- */
+void cli_as_member_apply(struct cli *x);
+
 /* ---- env.c ---- */
 extern const struct pflag cli_global_flags[];
 /* Those of etcdctl: all but the first, --context. */
@@ -330,6 +333,9 @@ void cli_print_header_protobuf(const Pb__ResponseHeader *h);
  * embedded structs: {"cluster_id":1,...<rest>} */
 void cli_print_flat_json(const Pb__ResponseHeader *h, const char *rest);
 
+/* ---- auth_file.c ---- */
+char *cli_random_password(struct arena *a);
+
 /* ---- role.c ---- */
 void cli_print_role(const char *name, const Pb__AuthRoleGetResponse *m);
 /* Appends a permission's range as etcdctl prints it: "key", "[key, end)". */
@@ -446,6 +452,8 @@ extern const struct cli_command cli_snapshot_status;
 extern const struct cli_command cli_snapshot_restore;
 extern const struct cli_command cli_snapshot_hashkv;
 extern const struct cli_command cli_auth;
+/* These two are not in etcdctl. */
+extern const struct cli_command cli_auth_apply, cli_auth_export;
 extern const struct cli_command cli_user;
 extern const struct cli_command cli_role;
 extern const struct cli_command cli_role_explain; /* not in etcdctl */
@@ -472,6 +480,7 @@ extern const struct cli_command cli_du;
 extern const struct cli_command cli_hook;
 extern const struct cli_command cli_context;
 extern const struct cli_command cli_incr;
+extern const struct cli_command cli_init;
 extern const struct cli_command cli_ls;
 extern const struct cli_command cli_mv;
 extern const struct cli_command cli_run;

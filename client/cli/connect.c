@@ -141,6 +141,7 @@ void cli_begin(struct cli *x, unsigned formats)
         connect_print_flags(x);
         log_setup(LOG_LEVEL_INFO, LOG_JSON, STDERR_FILENO);
     }
+    cli_as_member_apply(x);
     connect_discover(x);
     choose_format(x, formats);
     x->hex = pflag_bool(&x->flags, "hex");

@@ -12,7 +12,7 @@ is_true() { # VALUE
     esac
 }
 
-variables=$(cofre --print-variables "name data-dir wal-dir config-file force-new-cluster \
+variables=$(cofre --print-variables "name data-dir wal-dir auth-file config-file force-new-cluster \
 initial-cluster initial-cluster-token initial-cluster-state initial-advertise-peer-urls \
 advertise-client-urls listen-peer-urls listen-client-urls discovery-srv discovery-srv-name \
 discovery-token discovery-endpoints discovery-cacert discovery-cert discovery-key \

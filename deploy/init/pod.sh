@@ -15,19 +15,6 @@ entry() { # NUMBER
         sed "s,^$set_name-0=,$set_name-$1=,; s,//$set_name-0\.,//$set_name-$1.,"
 }
 
-# Enables authentication as soon as the cluster is available. The chart's Job does the same, but
-# Helm runs it last, and not at all if "helm install --wait" times out. This is done only once per
-# data directory, because an operator may disable authentication later.
-switch_users_on() {
-    until answer=$(cofre-users 2>&1); do
-        # Authentication is already enabled, with a different password.
-        case $answer in *"authentication is enabled, and"*) break ;; esac
-        sleep 1
-    done
-    say "$answer"
-    touch "$data/users-on"
-}
-
 [ "$1" != --replicas ] || exec cofrectl replicas "$2" --within "$3"
 set_name=$1 speaker=cofre-pod
 shift
@@ -49,8 +36,9 @@ elif [ "$wanted" -gt 0 ]; then
     done
     export ETCD_INITIAL_CLUSTER="$all"
 fi
+# Older versions have created users-on, after which an operator may have disabled authentication.
+[ -e "$data/member" ] || rm -f "$data/users-on"
 if [ "${COFRE_USERS:-}" = on ] && [ ! -e "$data/users-on" ]; then
-    mkdir -p "$data"
-    (switch_users_on &)
+    export ETCD_AUTH_FILE="${ETCD_AUTH_FILE:-$library/root.yaml}"
 fi
 exec cofre-start "$@"

@@ -14,6 +14,8 @@ library=${COFRE_LIBRARY:-/usr/local/lib/cofre}
 . "$library/log.sh"
 # shellcheck source=deploy/init/flags.sh
 . "$library/flags.sh"
+# shellcheck source=deploy/init/bitnami.sh
+. "$library/bitnami.sh"
 # shellcheck source=deploy/init/discover.sh
 . "$library/discover.sh"
 
@@ -32,15 +34,6 @@ choose_directory() {
     esac
 }
 
-# Enables authentication. Runs in the background, because the node must be serving first.
-switch_users_on() { # PASSWORD
-    if answer=$(ETCDCTL_PASSWORD=$1 cofre-users 2>&1); then
-        say "authentication is enabled, with the root password from ETCD_ROOT_PASSWORD"
-    else
-        warn "could not enable authentication with ETCD_ROOT_PASSWORD: $answer"
-    fi
-}
-
 mounted=/opt/bitnami/etcd/conf/etcd.yaml
 [ ! -f "$mounted" ] || export ETCD_CONFIG_FILE="${ETCD_CONFIG_FILE:-$mounted}"
 [ -n "${ETCD_DATA_DIR:-}${ETCD_CONFIG_FILE:-}" ] || choose_directory
@@ -49,13 +42,10 @@ if [ -z "${ETCD_LISTEN_CLIENT_URLS:-}${ETCD_CONFIG_FILE:-}" ]; then
     export ETCD_LISTEN_CLIENT_URLS="$clients://0.0.0.0:2379" \
         ETCD_ADVERTISE_CLIENT_URLS="${ETCD_ADVERTISE_CLIENT_URLS:-$clients://localhost:2379}"
 fi
-password=${ETCD_ROOT_PASSWORD:-}
-[ -z "${ETCD_ROOT_PASSWORD_FILE:-}" ] || password=$(cat "$ETCD_ROOT_PASSWORD_FILE")
-if [ -n "$password" ]; then
-    (switch_users_on "$password" &)
-    # Process 1 of a container becomes the parent of orphaned processes. Ignoring SIGCHLD
-    # prevents zombies.
-    trap '' CHLD
+if [ -z "${ETCD_CONFIG_FILE:-}" ]; then
+    data=${ETCD_DATA_DIR:-$folder}
+    bitnami_check_data "$data"
+    [ -e "$data/member" ] || [ -z "${COFRE_RESTORE:-}" ] ||
+        refuse "COFRE_RESTORE requires the command cofre-start"
 fi
-unset ETCD_ROOT_PASSWORD ETCD_ROOT_PASSWORD_FILE
 exec cofre "$@"

@@ -21,6 +21,8 @@ esac
 . "$library/log.sh"
 # shellcheck source=deploy/init/flags.sh
 . "$library/flags.sh"
+# shellcheck source=deploy/init/bitnami.sh
+. "$library/bitnami.sh"
 # shellcheck source=deploy/init/names.sh
 . "$library/names.sh"
 # shellcheck source=deploy/init/discover.sh
@@ -81,6 +83,7 @@ esac
 rm -f "$data/left" "$data/leaving"
 check_settings
 [ -e "$data/member" ] || check_count
+[ -n "${COFRE_RESTORE:-}" ] || bitnami_check_data "$data"
 if [ -e "$data/restored" ]; then
     [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"
     rm "$data/restored"

@@ -29,7 +29,7 @@ place() { # MODE SOURCE TARGET
 for command in start leave recover certificates; do
     place 755 "$command" "bin/cofre-$command"
 done
-for part in client defaults discover flags help log names service; do
+for part in bitnami client defaults discover flags help log names service; do
     place 644 "$part" "lib/cofre/$part.sh"
 done
 place 755 restore "lib/cofre/restore.sh"

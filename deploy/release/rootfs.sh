@@ -42,6 +42,7 @@ for part in run pod stop users; do # scripts that only containers need
     install "$here/deploy/init/$part.sh" "usr/local/bin/cofre-$part"
 done
 install "$here/deploy/init/curl.sh" usr/local/bin/curl
+install -m 644 "$here/deploy/init/root.yaml" usr/local/lib/cofre/
 ln -s cofre usr/local/bin/etcd
 ln -s cofrectl usr/local/bin/etcdctl
 # In etcd's images the working directory is /, and scripts expect the result of `etcdctl snapshot

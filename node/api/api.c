@@ -9,6 +9,7 @@
 #include "proto/limits.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/users.pb-c.h"
 
 /* The column `node` of proto/rpcs.h. */
 #define SERVED_BY(name, end) \

@@ -127,6 +127,8 @@ void api_store_replaced(struct api *a);
  * serve reads by itself. Until then serializable reads wait for a read index,
  * and watches are rejected. */
 void api_set_joined(struct api *a);
+/* While this is set and authentication is disabled, all calls wait. */
+void api_require_auth(struct api *a, bool is_required);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 /* For grpc_server_config.intercept; ctx is the api. */
 bool api_intercept(void *ctx, struct grpc_call *call);

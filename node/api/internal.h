@@ -140,6 +140,7 @@ struct api {
     struct mvcc *const *mvcc;
     struct kvdb *const *db;
     bool has_joined;       /* see api_set_joined() */
+    bool requires_auth;    /* see api_require_auth() */
     bool ignores_reserved; /* api_reserved_tick() has nothing to report */
     uint64_t tick_ms;      /* time of the last tick */
     /* Encoded cluster_id and member_id, the start of each response header. */
@@ -538,6 +539,9 @@ void api_limits_set(struct grpc_call *call, struct slice message);
 void api_limits_list(struct grpc_call *call, struct slice message);
 void api_node_connections(struct grpc_call *call, struct slice message);
 void api_node_log_level(struct grpc_call *call, struct slice message);
+
+/* ---- users.c ---- */
+void api_users_list(struct grpc_call *call, struct slice message);
 
 /* ---- intercept.c ---- */
 /* For on_end of streams without state of their own. */

@@ -223,11 +223,19 @@ static int api_check_users(struct api *a, const struct grpc_call *call,
     return callbacks->check_users(callbacks->ctx, adds, ret_why);
 }
 
+void api_require_auth(struct api *a, bool is_required)
+{
+    a->requires_auth = is_required;
+}
+
 int api_admit(struct api *a, const struct grpc_call *call)
 {
     const struct auth *auth = apply_auth(a->config.apply);
     const struct api_rpc *rpc = api_rpc_of(a, call);
     struct auth_caller who;
+    if (a->requires_auth && !auth_is_on(auth)) {
+        return ERR_AGAIN;
+    }
     if (!auth_is_on(auth) && rpc->needs == RPC_NEEDS_ENTRY) {
         struct buf why = BUF_INIT(SIZE_MAX);
         int err = api_check_users(a, call, &why);
@@ -267,8 +275,8 @@ struct held_call {
     uint64_t until_ms;
 };
 
-/* Resumes a call that was held for its token or for the versions of the
- * members, or ends it. */
+/* Resumes a call that was held for its token, for authentication to be enabled
+ * or for the versions of the members, or ends it. */
 static bool api_who_poll_held(struct api_wait *w)
 {
     struct held_call *q = container_of(w, struct held_call, wait);

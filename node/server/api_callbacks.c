@@ -155,7 +155,7 @@ int node_services_start(struct node *n)
         .strict_reconfig = n->config->strict_reconfig_check,
         .learners_max = n->config->max_learners,
         .bcrypt_cost = (uint32_t)n->config->bcrypt_cost,
-        .knows_by_certificate = n->config->client_tls.client_cert_auth,
+        .knows_by_certificate = config_has_certificate_users(n->config),
         .lease_checkpoints = n->config->gates & GATE_LEASE_CHECKPOINT,
         .compact_period_ms = n->config->compact_period_ms,
         .compact_revisions = n->config->compact_revisions,

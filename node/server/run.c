@@ -24,6 +24,7 @@
 #include "server/repair/replace.h"
 #include "server/snapshots/snapshots.h"
 #include "server/start/boot.h"
+#include "server/start/initial_auth.h"
 #include "server/start/root_password.h"
 #include "server/store/look_ahead.h"
 #include "server/store/space.h"
@@ -91,6 +92,7 @@ static void run_on_tick(void *ctx)
     NODE_EACH_FEATURE(f, n, tick) {
         f->is->tick(f->state);
     }
+    node_initial_auth_step(n);
     if (has_store) {
         api_tick(n->api, now_ms);
         node_publish_check(n);
@@ -181,6 +183,7 @@ static void run_start_timers(struct node *n)
 static int run_serve(struct node *n)
 {
     bool has_store = !n->repair.lacks_store;
+    node_initial_auth_step(n);
     int err = node_listen(n);
     if (err) {
         return err;
@@ -250,6 +253,7 @@ static int run_start(struct node *n)
     node_measures_new(n);
     int err = node_read_certificates(n);
     err = err ? err : run_read_auth_token(n);
+    err = err ? err : node_initial_auth_load(n);
     node_signals_start(n);
     /* A feature may convert the data directory, so it comes first. */
     err = err ? err : node_features_open(n);
@@ -306,6 +310,7 @@ static void run_close(struct node *n)
     }
     node_history_stop(n);
     node_root_password_stop(n);
+    node_initial_auth_free(n);
     node_publish_stop(n);
     node_unlisten(n);
     /* HTTP requests refer to the features, and these to the gRPC server. */

@@ -92,6 +92,8 @@ const struct method methods[] = {
      &pblim__set_response__descriptor, UNARY},
     {"Limits.List", "/cofre.Limits/List", &pblim__list_request__descriptor,
      &pblim__list_response__descriptor, UNARY},
+    {"Users.List", "/cofre.Users/List", &pbu__list_request__descriptor,
+     &pbu__list_response__descriptor, UNARY},
     {"Node.Connections", "/cofre.Node/Connections",
      &pbn__connections_request__descriptor,
      &pbn__connections_response__descriptor, UNARY},

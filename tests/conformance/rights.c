@@ -162,6 +162,7 @@ static const struct rule {
     {"Findings.List", KNOWN},
     {"Limits.Set prefix k remove 1", ADMIN},
     {"Limits.List", KEYS},
+    {"Users.List", ADMIN},
     {"Node.Connections", ADMIN},
     {"Node.LogLevel", ADMIN},
     {"Health.Check", FREE},

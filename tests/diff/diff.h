@@ -36,6 +36,7 @@
 #include "proto/node.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/times.pb-c.h"
+#include "proto/users.pb-c.h"
 
 enum {
     PATIENCE_MS = 20000,

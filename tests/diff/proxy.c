@@ -32,6 +32,7 @@ static const struct {
     {"/cofre.Load/", "a proxy is no member that could be loaded"},
     {"/cofre.Findings/", "a proxy gets no reports of the members"},
     {"/cofre.Limits/", "limits are set and counted on the members"},
+    {"/cofre.Users/", "`auth apply` must stay with the member that responds"},
     {"/cofre.Node/", "a proxy would hide which member answers"},
 };
 

@@ -19,6 +19,11 @@ struct pki_pair {
  * and returns ERR_INVALID. */
 int pki_fail(struct buf *why, const char *what);
 
+/* ---- save.c ---- */
+/* If `path` is a symbolic link, its target is replaced. ERR_IO. */
+int pki_save_write_file(const char *path, BIO *content, mode_t mode,
+                        struct buf *why);
+
 /* ---- names.c ---- */
 /* Appends a host to a certificate's alternative names, unless it is there.
  * ERR_INVALID. */

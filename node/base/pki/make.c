@@ -282,7 +282,7 @@ int pki_make(const struct pki_request *r, const struct pki_pair *signer,
 {
     struct pki_pair *p = mem_zalloc(sizeof *p);
     p->cert = X509_new();
-    p->key = EVP_EC_gen("P-256");
+    p->key = r->key ? EVP_PKEY_dup(r->key->key) : EVP_EC_gen("P-256");
     int err = p->cert && p->key ? 0 : pki_fail(why, "cannot generate a key");
     if (err == 0) {
         err = pki_make_fill(p->cert, r, signer ? signer->cert : p->cert, why);

@@ -23,6 +23,25 @@ int pki_self_signed(const char *dir, const char *const *hosts,
                     uint32_t host_count, uint32_t years, bool also_for_clients,
                     struct buf *why);
 
+/* Whether `cert_file` has a certificate that is in `ca_file`, or is signed by
+ * one there. False if a path is empty or unreadable. */
+bool pki_file_is_signed_by(const char *cert_file, const char *ca_file);
+
+/* A node's TLS settings; "": not set. */
+struct pki_member {
+    const char *cert_file, *key_file, *ca_file;
+    const char *peer_cert_file, *peer_key_file, *peer_ca_file;
+    bool auto_tls, member_cert_auth;
+};
+struct pki_client {
+    const char *cert_file, *key_file; /* "": none */
+    const char *ca_file;              /* "": the system's CAs */
+    bool skips_verify;
+};
+/* How a node, and the tools on its host, connect to the client ports of their
+ * cluster, whose members are assumed to have the same settings. */
+struct pki_client pki_member_as_client(const struct pki_member *m);
+
 enum pki_use {
     PKI_FOR_SERVERS = 1,
     PKI_FOR_CLIENTS = 2,
@@ -35,7 +54,8 @@ struct pki_request {
     const char *const *hosts; /* names and addresses */
     uint32_t host_count;
     uint32_t days;
-    unsigned uses; /* PKI_FOR_* */
+    unsigned uses;              /* PKI_FOR_* */
+    const struct pki_pair *key; /* NULL: a new one */
 };
 
 /* A certificate, the further certificates in its file, and its key; each may be
@@ -55,6 +75,12 @@ int pki_make(const struct pki_request *r, const struct pki_pair *signer,
  * key, of the same type. ERR_INVALID. */
 int pki_renew(struct pki_pair *p, const struct pki_pair *signer, uint32_t days,
               bool new_key, struct buf *why);
+
+/* Adds the certificates in a file, except CAs, to a revocation list in DER
+ * format, which is created if necessary. `cert_path` may be NULL. ERR_INVALID,
+ * ERR_IO. */
+int pki_revoke(const char *crl_path, const char *cert_path,
+               const struct pki_pair *ca, struct buf *why);
 
 /* Reads a file with certificates, a key or both: PEM or DER, with text around
  * the blocks, Windows line ends, and a chain in any order. ERR_INVALID. */

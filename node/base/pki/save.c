@@ -43,9 +43,8 @@ static int pki_save_fill_file(int fd, const struct stat *old, mode_t mode,
                : 0;
 }
 
-/* If `path` is a symbolic link, its target is replaced. */
-static int pki_save_write_file(const char *path, BIO *content, mode_t mode,
-                               struct buf *why)
+int pki_save_write_file(const char *path, BIO *content, mode_t mode,
+                        struct buf *why)
 {
     struct stat old = {0};
     char *real = realpath(path, NULL);

@@ -262,7 +262,7 @@ static void findings_compare_members(struct findings *f)
 void findings_check_resources(struct findings *f)
 {
     const Pbf__Report *own = f->view->own;
-    bool is_open = false;
+    bool is_open = false, is_open_to_peers = false;
     if (own->has_corrupt_alarm) {
         findings_add(f, FINDING_CORRUPT, NULL, NULL, NULL);
     }
@@ -285,6 +285,11 @@ void findings_check_resources(struct findings *f)
         if (m->report->open_url[0] && !is_open) {
             findings_add(f, FINDING_OPEN_ACCESS, m, m->report->open_url, NULL);
             is_open = true;
+        }
+        if (m->report->open_peer_url[0] && !is_open_to_peers) {
+            findings_add(f, FINDING_OPEN_PEER_PORT, m, m->report->open_peer_url,
+                         NULL);
+            is_open_to_peers = true;
         }
     }
 }

@@ -198,6 +198,15 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
          "anyone who can reach that address can read and modify all keys",
          "unless it is protected by a firewall or a private network, add the "
          "root user and run: cofrectl auth enable"},
+    [FINDING_OPEN_PEER_PORT] =
+        {"open_peer_port", FINDING_INFO,
+         "the peer port of {name} ({1}) is not restricted to the certificates "
+         "of members",
+         "whoever passes as a peer bypasses authentication, and can read and "
+         "modify all keys",
+         "unless a firewall protects that port, use peer TLS with "
+         "--peer-trusted-ca-file, and list the members' names in "
+         "--peer-cert-allowed-hostname or --peer-cert-allowed-cn"},
 };
 
 enum finding_kind finding_kind_of(const Pbf__Finding *f)

@@ -4,6 +4,7 @@
 #include "proto/limits.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/users.pb-c.h"
 
 #define ROUTE(service, rpc, kind, needs, does, json, ...) \
     {.method = {RPC_PATH(service, rpc), GRPC_##kind}, API_RPC_##json},

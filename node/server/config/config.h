@@ -90,6 +90,8 @@ struct config {
     char *tls_min_version; /* "TLS1.2", "TLS1.3" or "" */
     char *tls_max_version;
     uint64_t self_signed_cert_validity; /* years */
+    char *auth_file;
+    bool member_cert_auth;
     char *auth_token;
     uint64_t bcrypt_cost;
     uint64_t auth_token_ttl_s;
@@ -241,5 +243,17 @@ void config_gates_text(uint32_t gates, struct buf *out);
  */
 bool config_gate_at(uint32_t i, const char **ret_name, const char **ret_stage);
 bool config_gate_is_on(uint32_t gates, uint32_t i);
+
+/* Whether peers need a particular name in their certificates. */
+static inline bool config_names_peers(const struct config *c)
+{
+    return c->peer_tls.allowed_cn[0] || c->peer_tls.allowed_hostname[0];
+}
+
+/* Whether a client's certificate identifies a user. */
+static inline bool config_has_certificate_users(const struct config *c)
+{
+    return c->client_tls.client_cert_auth || c->member_cert_auth;
+}
 
 #endif

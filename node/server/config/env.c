@@ -100,9 +100,8 @@ static int config_env_read_variable(struct config *c, const char *entry,
     return err;
 }
 
-char *config_file_variable(void)
+char *config_variable(const char *name)
 {
-    static const char name[] = "ETCD_CONFIG_FILE";
     const char *value = getenv(name);
     return value && value[0] ? config_env_unquote(name, value) : NULL;
 }

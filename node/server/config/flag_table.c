@@ -265,6 +265,14 @@ static const struct flag core_flags[] = {
      "host names accepted in the Host header of HTTP requests without TLS",
      AT(host_whitelist), FLAG_STRING, FLAG_WORKS, 0, FLAGS_LISTEN,
      .is_list = true},
+    {"auth-file", "",
+     "YAML file of users and roles, with which authentication is enabled "
+     "before the first client is served",
+     AT(auth_file), FLAG_STRING, FLAG_WORKS, 0, FLAGS_AUTH},
+    {"member-cert-auth", "false",
+     "accept optional client certificates from the peer CA: a member's counts "
+     "as root, and any other as the user in its common name",
+     AT(member_cert_auth), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_AUTH},
     {"auth-token", "simple",
      "type of authentication token: simple, or "
      "jwt,sign-method=...,priv-key=...",

@@ -71,8 +71,8 @@ bool flag_forgive(const struct flag *f, const char *name, struct buf *why);
  * process exit. ERR_INVALID, with the reason in `why`. */
 int config_read_environment(struct config *c, struct buf *why);
 
-/* The value of ETCD_CONFIG_FILE, which the caller frees; NULL: not set. */
-char *config_file_variable(void);
+/* The value of a variable, which the caller frees; NULL: not set. */
+char *config_variable(const char *name);
 
 /* Sets level, format and outputs of the log. ERR_*, with the reason in `why`.
  */

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "internal.h"
 
 /* Old flags of etcd, which are accepted and ignored without a warning. */
@@ -253,18 +254,26 @@ static void config_load_derive(struct config *c)
     }
 }
 
-/* A configuration file replaces all flags and variables. */
+/* A configuration file replaces all flags and variables, except --auth-file,
+ * without which the node would serve everyone. */
 static int config_load_read_sources(struct config *c, struct buf *why)
 {
-    char *path =
-        c->config_file[0] ? mem_strdup(c->config_file) : config_file_variable();
+    char *path = c->config_file[0] ? mem_strdup(c->config_file)
+                                   : config_variable("ETCD_CONFIG_FILE");
     if (path == NULL) {
         return config_read_environment(c, why);
     }
+    char *auth_file = c->auth_file[0] ? mem_strdup(c->auth_file)
+                                      : config_variable("ETCD_AUTH_FILE");
     config_release(c);
     *c = (struct config){.has_file = true};
     config_set_defaults(c);
     int err = config_read_file(c, path, why);
+    if (auth_file && !c->auth_file[0]) {
+        text_replace(&c->auth_file, auth_file);
+    } else {
+        free(auth_file);
+    }
     free(path);
     return err;
 }

@@ -37,8 +37,9 @@ static bool paths_variables_name_files(void)
 
 bool config_may_need_root(const struct config *c)
 {
-    return c->has_file || c->has_log_file || c->feature_needs_root ||
-           paths_variables_name_files() || strstr(c->auth_token, "key=") ||
+    return c->has_file || c->has_log_file || c->auth_file[0] ||
+           c->feature_needs_root || paths_variables_name_files() ||
+           strstr(c->auth_token, "key=") ||
            paths_tls_has_files(&c->client_tls) ||
            paths_tls_has_files(&c->peer_tls) ||
            paths_urls_need_root(&c->listen_client_urls) ||

@@ -188,9 +188,38 @@ static int config_tls_check_peers(const struct config_tls *t,
     return 0;
 }
 
+static bool config_tls_differ(const char *a, const char *b)
+{
+    return a[0] && b[0] && strcmp(a, b) != 0;
+}
+
+/* The client port must not take anyone for a member whom the peer port would
+ * reject by CA, name or revocation. */
+static int config_tls_check_member_auth(const struct config *c, struct buf *why)
+{
+    const struct config_tls *client = &c->client_tls, *peer = &c->peer_tls;
+    const char *missing =
+        !client->cert_file[0]       ? "--cert-file"
+        : !peer->trusted_ca_file[0] ? "--peer-trusted-ca-file"
+        : !config_names_peers(c)
+            ? "--peer-cert-allowed-hostname or --peer-cert-allowed-cn"
+        : config_tls_differ(client->trusted_ca_file, peer->trusted_ca_file)
+            ? "the same path in --trusted-ca-file and --peer-trusted-ca-file"
+        : config_tls_differ(client->crl_file, peer->crl_file)
+            ? "the same path in --client-crl-file and --peer-crl-file"
+            : NULL;
+    if (missing) {
+        buf_printf(why, "--member-cert-auth requires %s", missing);
+    }
+    return missing ? ERR_INVALID : 0;
+}
+
 int config_check_tls(const struct config *c, struct buf *why)
 {
     int err = config_tls_check_versions(c, why);
+    if (err == 0 && c->member_cert_auth) {
+        err = config_tls_check_member_auth(c, why);
+    }
     if (err == 0) {
         err = config_tls_check_peers(&c->peer_tls, &c->listen_peer_urls, why);
     }

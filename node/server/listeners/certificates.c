@@ -106,6 +106,13 @@ static int certificates_read_client_side(struct node *n, struct buf *why)
         tc.revoked_file = t->crl_file;
         tc.allowed_names = t->allowed_hostname;
         tc.requires_certificate = t->client_cert_auth || t->trusted_ca_file[0];
+        if (c->member_cert_auth) {
+            tc.ca_file = c->peer_tls.trusted_ca_file;
+            tc.revoked_file =
+                t->crl_file[0] ? t->crl_file : c->peer_tls.crl_file;
+            tc.member_names = c->peer_tls.allowed_hostname;
+            tc.member_common_names = c->peer_tls.allowed_cn;
+        }
         return certificates_has_certificate(t)
                    ? tls_new(&tc, &n->certificates.client, why)
                    : 0;
@@ -141,11 +148,14 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
         tc.allowed_common_names = t->allowed_cn;
         tc.requires_certificate = t->client_cert_auth || t->trusted_ca_file[0];
         tc.checks_address = !t->skip_client_san_verification;
+        /* Members that connect with a separate certificate look like clients.
+         */
+        tc.rejects_clients = !t->client_cert_file[0] && !config_names_peers(c);
     }
     if (err == 0 && tc.cert_file[0] && n->certificates.peer == NULL) {
         err = tls_new(&tc, &n->certificates.peer, why);
     }
-    tc.is_server = tc.checks_address = false;
+    tc.is_server = tc.checks_address = tc.rejects_clients = false;
     tc.skips_verify = own;
     if (c->peer_domain && !t->trusted_ca_file[0]) {
         tc.domain = c->peer_domain;
@@ -300,6 +310,8 @@ int node_read_certificates(struct node *n)
         certificates_log_error(n, flags, &why);
     }
     buf_release(&why);
+    n->certificates.shares_ca = pki_file_is_signed_by(
+        c->client_tls.trusted_ca_file, c->peer_tls.trusted_ca_file);
     n->certificates.timer = timer_new(n->loop, certificates_on_day, n);
     timer_start(n->certificates.timer, 0, DAY_S * UINT64_C(1000));
     return err;

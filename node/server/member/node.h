@@ -123,6 +123,7 @@ struct node {
     struct node_listeners listeners;
     struct node_look_ahead look_ahead;
     struct node_metrics metrics;
+    struct node_initial_auth *initial_auth; /* NULL: clients need not wait */
     struct node_publish *publish;
     struct node_removal *removal; /* NULL: this member was not removed */
     struct node_repair repair;

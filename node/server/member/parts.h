@@ -28,6 +28,7 @@ struct node_health {
 /* ---- listeners/ ---- */
 
 struct node_certificates {
+    bool shares_ca; /* The peer port trusts a CA of the clients. */
     /* NULL: no certificate is configured */
     struct tls *client;
     struct tls *peer;   /* the peer listeners use this context */

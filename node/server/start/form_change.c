@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "form.h"
+#include "pki/pki.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
 #include "server/member/node.h"
@@ -29,20 +30,24 @@ static const char *form_setting(const char *name)
 
 static struct boot_client form_client(const struct node *n)
 {
-    const struct config_tls *own = &n->config->client_tls;
+    const struct config_tls *t = &n->config->client_tls,
+                            *peer = &n->config->peer_tls;
+    const struct pki_client own = pki_member_as_client(&(struct pki_member){
+        t->cert_file, t->key_file, t->trusted_ca_file, peer->cert_file,
+        peer->key_file, peer->trusted_ca_file, t->auto_tls,
+        n->config->member_cert_auth});
     const char *ca_file = form_setting("CACERT");
     bool has_certificate = form_setting("CERT")[0];
     return (struct boot_client){
         .user = form_setting("USER"),
         .password = form_setting("PASSWORD"),
         .tls = {
-            .cert_file =
-                has_certificate ? form_setting("CERT") : own->cert_file,
-            .key_file = has_certificate ? form_setting("KEY") : own->key_file,
-            .ca_file = ca_file[0] ? ca_file : own->trusted_ca_file,
+            .cert_file = has_certificate ? form_setting("CERT") : own.cert_file,
+            .key_file = has_certificate ? form_setting("KEY") : own.key_file,
+            .ca_file = ca_file[0] ? ca_file : own.ca_file,
             .skips_verify =
                 strcmp(form_setting("INSECURE_SKIP_TLS_VERIFY"), "true") == 0 ||
-                (own->auto_tls && !own->cert_file[0]),
+                own.skips_verify,
         }};
 }
 
@@ -59,7 +64,8 @@ static void form_append_remedy(const struct member *voter,
                                                           : NULL;
     if (strcmp(text, PROTO_USER_EMPTY_TEXT) == 0) {
         buf_append_str(
-            why, "; authentication is enabled: set ETCDCTL_USER=root:PASSWORD");
+            why, "; authentication is enabled: set ETCDCTL_USER=root:PASSWORD, "
+                 "or --member-cert-auth on all members");
     } else if (absent) {
         buf_printf(why,
                    "; the member at %s is not responding: start it; or, if it "

@@ -26,17 +26,10 @@ struct node_root_password {
 static const char *root_password_hash(struct buf *text, uint32_t cost,
                                       char ret_hash[AUTH_HASH_SIZE])
 {
-    text_drop_byte_order_mark(text);
-    while (text->size && memchr("\r\n", text->data[text->size - 1], 2)) {
-        text->size--;
-    }
-    const char *password = buf_text(text);
-    if (text->size == 0 || strcspn(password, "\r\n") != text->size) {
-        return "the file must contain exactly one line, with the password";
-    }
-    return auth_hash_password(password, cost, ret_hash) == 0
-               ? NULL
-               : "the password is longer than 72 bytes";
+    const char *why = auth_trim_password(text);
+    return why || auth_hash_password(buf_text(text), cost, ret_hash) == 0
+               ? why
+               : "cannot hash the password";
 }
 
 void node_root_password_start(struct node *n)

@@ -319,6 +319,23 @@ static void report_put_open_url(const struct config *c, Pbf__Report *r)
     }
 }
 
+static void report_put_open_peer_url(const struct node *n, Pbf__Report *r)
+{
+    const struct config *c = n->config;
+    const struct config_tls *peer = &c->peer_tls;
+    bool has_own_ca = peer->trusted_ca_file[0] && !n->certificates.shares_ca;
+    bool is_restricted = peer->cert_file[0] &&
+                         (peer->client_cert_auth || peer->trusted_ca_file[0]) &&
+                         (has_own_ca || config_names_peers(c));
+    for (uint32_t i = 0; i < c->listen_peer_urls.count; i++) {
+        struct url url;
+        if (url_parse(c->listen_peer_urls.urls[i], &url) == 0 &&
+            !report_is_local(&url) && !(url.tls && is_restricted)) {
+            r->open_peer_url = c->listen_peer_urls.urls[i];
+        }
+    }
+}
+
 Pbf__Report *report_own(struct node *n, struct arena *arena)
 {
     struct survey_records *records = &n->survey->records;
@@ -381,6 +398,10 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
         report_put_store(n, r, arena);
         if (n->has_joined && !auth_is_on(apply_auth(n->store.apply))) {
             report_put_open_url(n->config, r);
+        }
+        if (auth_is_on(apply_auth(n->store.apply)) ||
+            n->config->client_tls.trusted_ca_file[0]) {
+            report_put_open_peer_url(n, r);
         }
     }
     NODE_EACH_FEATURE(f, n, report) {

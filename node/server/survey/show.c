@@ -50,7 +50,8 @@ static uint64_t findings_show_finding_key(const Pbf__Finding *f,
 {
     bool is_by_cause =
         kind == FINDING_LINK_DOWN || kind == FINDING_SETTINGS_DIFFER;
-    bool is_single = kind == FINDING_QUOTA || kind == FINDING_OPEN_ACCESS;
+    bool is_single = kind == FINDING_QUOTA || kind == FINDING_OPEN_ACCESS ||
+                     kind == FINDING_OPEN_PEER_PORT;
     return is_by_cause ? table_hash(slice_str(f->cause))
            : is_single ? 0
                        : f->member_id;

@@ -79,6 +79,19 @@ int auth_load(struct auth *a, struct kvdb *db)
     return err ? err : kvdb_each(db, KVDB_AUTH_ROLES, load_role, a);
 }
 
+void auth_each_row(const struct auth *a,
+                   void (*visit)(void *ctx, bool is_user, struct slice name,
+                                 struct slice row),
+                   void *ctx)
+{
+    for (size_t i = 0; i < a->users.count; i++) {
+        visit(ctx, true, a->users.list[i]->name, a->users.list[i]->bytes);
+    }
+    for (size_t i = 0; i < a->roles.count; i++) {
+        visit(ctx, false, a->roles.list[i]->name, a->roles.list[i]->bytes);
+    }
+}
+
 bool auth_is_on(const struct auth *a)
 {
     return a->is_on;

@@ -51,6 +51,11 @@ int auth_load(struct auth *a, struct kvdb *db);
 
 bool auth_is_on(const struct auth *a);
 uint64_t auth_revision(const struct auth *a);
+/* Calls `visit` with each encoded User and Role. */
+void auth_each_row(const struct auth *a,
+                   void (*visit)(void *ctx, bool is_user, struct slice name,
+                                 struct slice row),
+                   void *ctx);
 
 /* ---- authorization ---- */
 
@@ -129,6 +134,9 @@ enum {
     AUTH_HASH_SIZE = 64,
     AUTH_PASSWORD_BYTES_MAX = 72, /* bcrypt ignores the rest */
 };
+/* Removes what editors add to a file with a password. Returns why the rest is
+ * not a valid password, or NULL. */
+const char *auth_trim_password(struct buf *text);
 /* ERR_TOO_LARGE: over AUTH_PASSWORD_BYTES_MAX. */
 int auth_hash_password(const char *password, uint32_t cost,
                        char ret_hash[AUTH_HASH_SIZE]);

@@ -9,6 +9,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 enum { SALT_BYTES = 16 };
 
@@ -26,6 +27,20 @@ static int auth_password_run(const char *password, const char *setting,
     OPENSSL_cleanse(data, sizeof *data);
     free(data);
     return err;
+}
+
+const char *auth_trim_password(struct buf *text)
+{
+    text_drop_byte_order_mark(text);
+    while (text->size && memchr("\r\n", text->data[text->size - 1], 2)) {
+        text->size--;
+    }
+    if (text->size == 0 || strcspn(buf_text(text), "\r\n") != text->size) {
+        return "the file must contain exactly one line, with the password";
+    }
+    return text->size > AUTH_PASSWORD_BYTES_MAX
+               ? "the password is longer than 72 bytes"
+               : NULL;
 }
 
 int auth_hash_password(const char *password, uint32_t cost,

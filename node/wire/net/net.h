@@ -277,6 +277,15 @@ struct tls_config {
     bool checks_address;       /* server: a client's certificate must match the
                                   address from which it connects */
     bool skips_verify;         /* client: accepts any server certificate */
+    /* Server: rejects a certificate that is not valid for servers, unless
+     * `checks_address` ties it to a host. */
+    bool rejects_clients;
+    /* Server: asks for a certificate even if it requires none. One that is
+     * valid for servers and has one of these names belongs to a member, and
+     * conn_common_name() reports it as root. The lists are like those above;
+     * NULL or "": none. */
+    const char *member_names;
+    const char *member_common_names;
     /* Client: a name that the server's certificate may have instead of the
      * dialed host. With `requires_domain` it must have this name. NULL or "":
      * none. */

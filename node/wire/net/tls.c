@@ -29,6 +29,8 @@ static const size_t texts[] = {
     offsetof(struct tls_config, allowed_names),
     offsetof(struct tls_config, allowed_common_names),
     offsetof(struct tls_config, domain),
+    offsetof(struct tls_config, member_names),
+    offsetof(struct tls_config, member_common_names),
 };
 enum { FILE_COUNT = 4, TEXT_COUNT = sizeof texts / sizeof *texts };
 

@@ -15,7 +15,8 @@ struct tls_rules {
     char *names; /* comma-separated; "": any */
     char *common_names;
     char *domain; /* client: alternative name of the server; "": none */
-    bool checks_address;
+    char *member_names, *member_common_names;
+    bool checks_address, rejects_clients;
 };
 
 /* ---- data attached to OpenSSL's objects ---- */
@@ -30,6 +31,8 @@ static void tls_verify_free_rules(void *parent, void *rules,
         free(r->names);
         free(r->common_names);
         free(r->domain);
+        free(r->member_names);
+        free(r->member_common_names);
         free(r);
     }
 }
@@ -89,15 +92,6 @@ static bool tls_verify_has_common_name(X509 *cert, const char *name)
     return is_same;
 }
 
-bool conn_common_name(const struct conn *c, struct buf *ret_name)
-{
-    X509 *cert = conn_is_tls(c) ? SSL_get0_peer_certificate(c->ops_ctx) : NULL;
-    if (cert) {
-        tls_common_name(cert, ret_name);
-    }
-    return cert != NULL;
-}
-
 static bool tls_verify_has_one_of(X509 *cert, const char *list,
                                   bool (*has)(X509 *cert, const char *name))
 {
@@ -128,6 +122,59 @@ static bool tls_verify_is_on_lists(const struct tls_rules *r, X509 *cert,
     buf_printf(why, ", has none of the allowed names (%s%s)", r->names,
                r->common_names);
     return false;
+}
+
+/* ---- members and clients ---- */
+
+static bool tls_verify_is_for_servers(X509 *cert)
+{
+    return X509_get_extended_key_usage(cert) & (XKU_ANYEKU | XKU_SSL_SERVER);
+}
+
+/* Without any, a certificate passes the check of its address from anywhere. */
+static bool tls_has_hosts(X509 *cert)
+{
+    GENERAL_NAMES *names =
+        X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    bool found = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        int type = sk_GENERAL_NAME_value(names, i)->type;
+        found |= type == GEN_DNS || type == GEN_IPADD;
+    }
+    GENERAL_NAMES_free(names);
+    return found;
+}
+
+static bool tls_verify_is_rejected_client(const struct tls_rules *r, X509 *cert,
+                                          struct buf *why)
+{
+    if (!r->rejects_clients || tls_verify_is_for_servers(cert) ||
+        (r->checks_address && tls_has_hosts(cert))) {
+        return false;
+    }
+    buf_append_str(why, "the remote certificate was rejected: it was issued "
+                        "for a client; if it belongs to a member, list the "
+                        "members' names in --peer-cert-allowed-cn");
+    return true;
+}
+
+bool conn_common_name(const struct conn *c, struct buf *ret_name)
+{
+    X509 *cert = conn_is_tls(c) ? SSL_get0_peer_certificate(c->ops_ctx) : NULL;
+    if (cert == NULL) {
+        return false;
+    }
+    const struct tls_rules *r =
+        SSL_CTX_get_ex_data(SSL_get_SSL_CTX(c->ops_ctx), rules_index);
+    if (tls_verify_is_for_servers(cert) &&
+        (tls_verify_has_one_of(cert, r->member_names, tls_has_name) ||
+         tls_verify_has_one_of(cert, r->member_common_names,
+                               tls_verify_has_common_name))) {
+        buf_append_str(ret_name, "root");
+    } else {
+        tls_common_name(cert, ret_name);
+    }
+    return true;
 }
 
 /* ---- certificates that Go accepts and OpenSSL does not ---- */
@@ -192,6 +239,10 @@ static int net_tls_verify_callback(int is_good, X509_STORE_CTX *store)
         X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
         return 0;
     }
+    if (depth == 0 && tls_verify_is_rejected_client(r, cert, why)) {
+        X509_STORE_CTX_set_error(store, X509_V_ERR_INVALID_PURPOSE);
+        return 0;
+    }
     if (depth == 0 && !tls_verify_is_on_lists(r, cert, why)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_HOSTNAME_MISMATCH);
         return 0;
@@ -217,13 +268,17 @@ void tls_use_rules(SSL_CTX *ctx, const struct tls_config *config,
     r->common_names = mem_strdup(config->allowed_common_names);
     r->domain = mem_strdup(config->domain);
     r->checks_address = config->checks_address;
+    r->rejects_clients = config->rejects_clients;
+    r->member_names = mem_strdup(config->member_names);
+    r->member_common_names = mem_strdup(config->member_common_names);
     SSL_CTX_set_ex_data(ctx, rules_index, r);
-    int mode = config->is_server
-                   ? config->requires_certificate
-                         ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
-                         : SSL_VERIFY_NONE
-               : config->skips_verify ? SSL_VERIFY_NONE
-                                      : SSL_VERIFY_PEER;
+    bool verifies = config->is_server
+                        ? r->member_names[0] || r->member_common_names[0]
+                        : !config->skips_verify;
+    int mode = config->is_server && config->requires_certificate
+                   ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
+               : verifies ? SSL_VERIFY_PEER
+                          : SSL_VERIFY_NONE;
     SSL_CTX_set_verify(
         ctx, mode, mode == SSL_VERIFY_NONE ? NULL : net_tls_verify_callback);
 }

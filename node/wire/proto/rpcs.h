@@ -29,6 +29,7 @@
 #define RPC_OF_Node "/cofre.Node/"
 #define RPC_OF_Findings "/cofre.Findings/"
 #define RPC_OF_Times "/cofre.Times/"
+#define RPC_OF_Users "/cofre.Users/"
 
 /* The column `json` has the messages' names in snake case. protoc-gen-c does
  * not split KVRequest and KVResponse into two words. */
@@ -95,6 +96,7 @@
     X(Health, List,    UNARY,         NOTHING, READS,  NO_PATH, AT_ONCE(health_list))  \
     X(Limits, Set,     UNARY,         ADMIN,   WRITES, PATH("limits/set", pblim, set), CALL(limits_set)) \
     X(Limits, List,    UNARY,         USER,    READS,  PATH("limits/list", pblim, list), CALL(limits_list)) \
+    X(Users,  List,    UNARY,         ADMIN,   READS,  PATH("users/list", pbu, list), CALL(users_list)) \
     X(Node,   Connections, UNARY,     ADMIN,   READS,  PATH("node/connections", pbn, connections), AT_ONCE(node_connections)) \
     X(Node,   LogLevel, UNARY,        ADMIN,   ACTS,   PATH("node/log-level", pbn, log_level), AT_ONCE(node_log_level))
 

@@ -250,7 +250,7 @@ users_are_on() {
     run users_are_on
     [ "$status" != 0 ]
     # The cluster had no users before the upgrade.
-    in_pod 0 rm /var/lib/cofre/data/users-on
+    in_pod 0 rm /var/lib/cofre/data/member/auth-enabled
     docker restart "$TAG-0"
     wait_for 60 users_are_on
 }

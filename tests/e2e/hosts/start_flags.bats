@@ -164,8 +164,6 @@ ETCD_DATA_DIR=$BATS_TEST_TMPDIR/data
 }
 
 @test "the scripts of pods and of other images' containers read flags alike" {
-    printf '#!/bin/sh\necho done\n' >"$BIN/cofre-users"
-    chmod +x "$BIN/cofre-users"
     given run -data-dir /d --listen-client-urls http://h:1 --ui read
     is "ETCD_DATA_DIR=/d ETCD_LISTEN_CLIENT_URLS=http://h:1 <--ui> <read>" \
         "$(xargs <<<"$output")"
@@ -174,7 +172,7 @@ ETCD_DATA_DIR=$BATS_TEST_TMPDIR/data
     given pod HostIP=192.0.2.2 COFRE_USERS=on set --data-dir "$BATS_TEST_TMPDIR/data" --auto-tls
     output=$(grep -v '^{' <<<"$output")
     has_schemes https http
-    wait_for 10 test -e "$BATS_TEST_TMPDIR/data/users-on"
+    has "$output" "ETCD_AUTH_FILE=$ROOT/deploy/init/root.yaml"
 }
 
 @test "hosts are compared as addresses, and URLs keep the spelling of the list" {

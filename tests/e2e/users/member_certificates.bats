@@ -1,0 +1,98 @@
+#!/usr/bin/env bats
+# Which certificates count as a member's, on the peer port and on the client port.
+load ../helper
+
+export PEER_SCHEME=https
+
+setup() {
+    cd "$BATS_TEST_TMPDIR" || return
+    "$COFRECTL" cert ca
+    "$COFRECTL" cert node node
+    "$COFRECTL" cert node web
+    "$COFRECTL" cert client ann
+    echo 'users: {root: {password-env: PASSWORD}}' >users.yaml
+    export ETCD_{,PEER_}CERT_FILE=node.pem ETCD_{,PEER_}KEY_FILE=node.key ETCD_PEER_TRUSTED_CA_FILE=ca.pem \
+        PASSWORD=r00t ETCD_BCRYPT_COST=4
+    cluster_init 2 --initial-cluster-state auto
+    echo "m1=$(peer_url 1)" >"$DIR/initial"
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+url_of() { # MEMBER
+    echo "https://127.0.0.1:$(<"$DIR/$1.client")"
+}
+
+start() { # MEMBER FLAG...
+    node_start "$@" --{listen,advertise}-client-urls="$(url_of "$1")"
+    wait_for 60 curl -sf --cacert ca.pem --cert node.pem --key node.key "$(url_of "$1")/readyz"
+}
+
+join_second() {
+    start 2 --initial-cluster "m1=$(peer_url 1),m2=$(peer_url 2)"
+}
+
+as() { # CERTIFICATE WORD...
+    ctl_on 1 --cacert ca.pem --cert "$1.pem" --key "$1.key" "${@:2}"
+}
+
+is_peer() { # CERTIFICATE
+    curl -sf --cacert ca.pem --cert "$1.pem" --key "$1.key" "$(peer_url 1)/members"
+}
+
+@test "with only a peer CA, a host can join, and a client is not a peer" {
+    start 1
+    is_peer node
+    run ! is_peer ann
+    wait_for 10 grep "it was issued for a client" "$DIR/1.log"
+    join_second
+}
+
+@test "members may connect with separate client certificates" {
+    export ETCD_PEER_CLIENT_CERT_FILE=ann.pem ETCD_PEER_CLIENT_KEY_FILE=ann.key
+    start 1
+    join_second
+}
+
+@test "a finding reports a peer port that trusts the clients' CA" {
+    local flags=(--trusted-ca-file copy.pem --listen-peer-urls "https://0.0.0.0:$(<"$DIR/1.peer")")
+    findings() { curl -sf --cacert ca.pem --cert ann.pem --key ann.key "$(url_of 1)/v3/findings/list" -d '{}'; }
+    cp ca.pem copy.pem
+    start 1 "${flags[@]}"
+    has "$(findings)" open_peer_port
+    node_stop 1
+    start 1 "${flags[@]}" --peer-cert-allowed-hostname node
+    run -0 findings
+    [[ $output != *open_peer_port* ]]
+}
+
+@test "a member's certificate is root only with --member-cert-auth" {
+    local other
+    export ETCD_AUTH_FILE=users.yaml ETCD_PEER_CERT_ALLOWED_CN=node
+    start 1 --trusted-ca-file ca.pem --client-cert-auth
+    run ! as node get x
+    has "$output" "permission denied"
+    node_stop 1
+    export ETCD_MEMBER_CERT_AUTH=true
+    start 1
+    COFRE_AS_MEMBER=true ctl_on 1 user list
+    ctl_on 1 --cacert ca.pem --user root:r00t user list
+    "$COFRECTL" cert client node --dir client --ca ca.pem
+    for other in ann web client/node; do
+        run ! as "$other" get x
+        has "$output" "permission denied"
+    done
+    "$COFRECTL" cert ca --dir foreign
+    "$COFRECTL" cert node node --dir foreign
+    run ! as foreign/node --command-timeout 1s get x
+    join_second
+}
+
+@test "--member-cert-auth needs the names of the members" {
+    node_start 1 --member-cert-auth
+    wait_for 30 node_dead 1
+    grep "requires --peer-cert-allowed-hostname" "$DIR/1.log"
+}
