@@ -25,6 +25,8 @@ bool backup_has_private_key(const char *path, bool includes_pem);
 /* Exits the process if a file that is about to be replaced has a private key,
  * or belongs to a directory of backups. */
 void backup_protect_file(struct cli *x, const char *path);
+/* Writes a private key to a new file, and returns the public key. */
+const char *backup_generate_key(struct cli *x, const char *path);
 
 /* ---- backup_open.c: these exit the process on failure ---- */
 _Noreturn void backup_refuse(const struct buf *why);

@@ -131,34 +131,40 @@ void backup_protect_file(struct cli *x, const char *path)
     }
 }
 
-static void backup_run_keygen(struct cli *x, int argc, char **argv)
+const char *backup_generate_key(struct cli *x, const char *path)
 {
     uint8_t private_key[AGE_KEY_SIZE], public_key[AGE_KEY_SIZE];
     struct buf recipient = BUF_INIT(256), text = BUF_INIT(1024);
-    if (argc != 1 || strcmp(argv[0], "-") == 0) {
-        cli_refuse_usage(x, "backup keygen requires one argument: a new file "
-                            "for the private key");
-    }
-    cli_begin_local(x, CLI_TEXT_ONLY);
     age_key_generate(private_key, public_key);
     age_key_encode(public_key, AGE_RECIPIENT, &recipient);
     buf_printf(&text, "# public key: %s\n", buf_text(&recipient));
     age_key_encode(private_key, AGE_IDENTITY, &text);
     buf_append_byte(&text, '\n');
     /* An existing file may have the only key of older backups. */
-    int fd = open(argv[0], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0 || file_write(fd, buf_slice(&text)) != 0 || fsync(fd) != 0 ||
-        file_sync_name(argv[0]) != 0) {
+        file_sync_name(path) != 0) {
         int number = errno;
         if (fd >= 0) {
-            unlink(argv[0]);
+            unlink(path);
         }
-        cli_exit(CLI_EXIT_ERROR, "%s: %s", argv[0], strerror(number));
+        cli_exit(CLI_EXIT_ERROR, "%s: %s", path, strerror(number));
     }
     close(fd);
-    puts(buf_text(&recipient));
+    const char *result = arena_strdup(&x->flags.arena, buf_text(&recipient));
     buf_release(&recipient);
     buf_release(&text);
+    return result;
+}
+
+static void backup_run_keygen(struct cli *x, int argc, char **argv)
+{
+    if (argc != 1 || strcmp(argv[0], "-") == 0) {
+        cli_refuse_usage(x, "backup keygen requires one argument: a new file "
+                            "for the private key");
+    }
+    cli_begin_local(x, CLI_TEXT_ONLY);
+    puts(backup_generate_key(x, argv[0]));
 }
 
 const struct cli_command cli_backup_keygen = {

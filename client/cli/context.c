@@ -85,7 +85,10 @@ static struct contexts context_load(struct cli *x)
     struct contexts c = {.arena = &x->flags.arena};
     struct buf text = BUF_INIT(FILE_BYTES_MAX);
     struct stat st;
-    if (directory && *directory) {
+    const char *file = getenv("COFRE_CONTEXTS");
+    if (file && *file) {
+        c.path = file;
+    } else if (directory && *directory) {
         c.path = arena_printf(c.arena, "%s/cofre/contexts.yaml", directory);
     } else if (home && *home) {
         c.path = arena_printf(c.arena, "%s/.config/cofre/contexts.yaml", home);
@@ -346,7 +349,8 @@ const struct cli_command cli_context = {
     .details =
         "Saves endpoints, certificates and a user under a name. Contexts are "
         "stored in\n~/.config/cofre/contexts.yaml, which must be readable only "
-        "by its owner.\n\n  context set prod --endpoints "
+        "by its owner.\nCOFRE_CONTEXTS names another file.\n\n  context set "
+        "prod --endpoints "
         "https://192.0.2.1:2379 --cacert ca.pem --user ann\n  context use "
         "prod\n  --context prod get app/color\n\nThe current context is used "
         "unless a flag or an environment variable specifies\nendpoints.",

@@ -8,7 +8,7 @@
 defaults=${COFRE_DEFAULTS:-/etc/default/cofre}
 
 # Prints a command that exports each variable in the file with its last value.
-defaults_commands() {
+defaults_commands() { # FILE
     awk -v q="'" '
     function take() { c = substr(text, at++, 1); return c != "" }
     function add(part) { value = value (part == q ? q "\\" q q : part); kept = length(value) }
@@ -47,7 +47,7 @@ defaults_commands() {
         }
         for (name in values)
             if (!(name in ENVIRON)) print "export " name "=" q values[name] q
-    }' "$defaults"
+    }' "$1"
 }
 
 # systemd does not support comments after a value. This checks the environment because the service
@@ -64,5 +64,7 @@ defaults_warn_of_comments() {
 }
 
 # The service user may be unable to read the file, but in that case systemd has already loaded it.
-[ ! -r "$defaults" ] || eval "$(defaults_commands)"
+[ ! -r "$defaults" ] || eval "$(defaults_commands "$defaults")"
+# The settings from `cofrectl init`.
+[ -n "${COFRE_DEFAULTS:-}" ] || [ ! -r /etc/cofre/cofre.env ] || eval "$(defaults_commands /etc/cofre/cofre.env)"
 [ ! -e "$defaults" ] || defaults_warn_of_comments

@@ -258,6 +258,7 @@ fill_in() {
 # Rejects an even number of hosts when a node without data starts: four hosts tolerate no
 # more failures than three.
 check_count() {
+    ! is_true "${COFRE_ALLOW_EVEN_HOSTS:-}" || return 0
     count=$(echo "$hosts" | grep -c . || true)
     [ "$count" = 0 ] || [ $((count % 2)) = 1 ] || [ -n "${ETCD_WITNESS:-}" ] ||
         refuse "$list contains $count hosts: use $((count - 1)) or $((count + 1))," \

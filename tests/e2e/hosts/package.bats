@@ -4,6 +4,7 @@
 # a package database without any system in it.
 load ../helper
 load ../hosts
+load ../machines
 
 NET=10.97.61
 
@@ -45,55 +46,6 @@ teardown() {
             inside "$i" journalctl --no-pager -n 12 -u cofre | cut -c1-250 || true
         done
     }
-}
-
-# Without systemd, the services of all hosts would have the same control groups, and
-# each host would manage those of the others.
-move_to_own_cgroup() { # NAME
-    local tree
-    for tree in /sys/fs/cgroup /sys/fs/cgroup/systemd /sys/fs/cgroup/unified; do
-        if [ -w "$tree/cgroup.procs" ]; then
-            mkdir -p "$tree/$1"
-            echo "$BASHPID" >"$tree/$1/cgroup.procs"
-        fi
-    done
-}
-
-remove_cgroups() {
-    find /sys/fs/cgroup -depth -type d -path "*/$TAG-[123]*" -exec rmdir {} + \
-        2>/dev/null || true
-}
-
-boot() { # NUMBER
-    local at=$DIR/overlays/$1
-    mkdir -p "$at"/{changes,work,root}
-    mount -t overlay "$TAG-$1" "$at/root" \
-        -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
-    # Images for containers have a policy that forbids every restart.
-    rm -f "$at/root/etc/machine-id" "$at/root/usr/sbin/policy-rc.d"
-    (
-        move_to_own_cgroup "$TAG-$1"
-        exec systemd-nspawn -D "$at/root" --boot --machine="$TAG-$1" \
-            --register=no --keep-unit \
-            --network-namespace-path="/run/netns/$TAG-$1" -- \
-            systemd.unit=sysinit.target >"$DIR/$1.log" 2>&1 3>&- </dev/null
-    ) &
-    echo $! >"$DIR/$1.pid"
-    wait_for 60 inside "$1" systemctl is-active sysinit.target
-}
-
-inside() { # NUMBER WORD...
-    local init
-    init=$(pgrep -P "$(<"$DIR/$1.pid")") || return 1
-    timeout 300 nsenter -t "$init" -a env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin \
-        HOME=/root "${@:2}"
-}
-
-# Installing the same package again counts as an upgrade.
-install_package() { # NUMBER
-    mkdir -p "$DIR/overlays/$1/root/opt"
-    cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
-    inside "$1" dpkg -i /opt/cofre.deb
 }
 
 install_archive() { # NUMBER

@@ -1,0 +1,48 @@
+/*
+ * cofrectl init. The directory operator/ holds the state of a cluster, and each
+ * run derives the hosts' directories from it. Files are replaced atomically, so
+ * an interrupted run can be repeated. All functions exit the process on
+ * failure.
+ */
+#ifndef CLIENT_CLI_INIT_H
+#define CLIENT_CLI_INIT_H
+
+#include "cert.h"
+
+#define INIT_OPERATOR "operator"
+/* Only the certificates of members contain this host name. */
+#define INIT_MEMBER_NAME "cofre-member"
+
+struct init {
+    struct cli *x;
+    struct arena *arena;
+    const char *root;    /* an absolute path */
+    struct pki_pair *ca; /* the one that signs */
+};
+
+/* ---- init_files.c ---- */
+/* `owner` is a host, or INIT_OPERATOR. */
+const char *init_path(const struct init *c, const char *owner,
+                      const char *name);
+bool init_has(const struct init *c, const char *owner, const char *name);
+void init_make_directory(const char *path);
+/* The text is in the arena. */
+struct slice init_read(const struct init *c, const char *owner,
+                       const char *name);
+/* The operator's file, without a byte order mark, carriage returns or final
+ * line breaks; "": it does not exist. */
+char *init_read_text(const struct init *c, const char *name);
+void init_write(const struct init *c, const char *owner, const char *name,
+                struct slice bytes);
+void init_printf(const struct init *c, const char *owner, const char *name,
+                 const char *format, ...) __attribute__((format(printf, 4, 5)));
+
+/* ---- init_certificates.c ---- */
+/* Creates the CA or takes a step of its rotation, and sets c->ca. */
+void init_open_ca(struct init *c, const char *rotation_step);
+/* Creates or renews the certificate of a host, or root's for INIT_OPERATOR. */
+void init_issue(const struct init *c, const char *owner);
+/* Revokes every certificate that a host has ever had. */
+void init_revoke(const struct init *c, const char *host);
+
+#endif

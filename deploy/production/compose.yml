@@ -1,0 +1,47 @@
+# One host of a cluster from `cofrectl init`. It uses the same paths and ports as the systemd service.
+name: cofre-host
+
+x-common: &common
+  image: ${COFRE_IMAGE:-cofre:latest}
+  restart: unless-stopped
+  network_mode: host
+  user: "10001:10001"
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  env_file: [cofre.env]
+  environment:
+    TMPDIR: /var/lib/cofre
+  volumes:
+    - /etc/cofre:/etc/cofre:ro
+    - /var/lib/cofre:/var/lib/cofre
+    - ${BACKUP_VOLUME}:${BACKUP_VOLUME}
+
+services:
+  etcd:
+    <<: *common
+    # An older image rejects this flag. It would ignore the variable, and start an open node.
+    command: [cofre-start, --auth-file=/etc/cofre/users.yaml]
+    stop_grace_period: 30s
+    healthcheck:
+      test: [CMD, cofrectl, endpoint, health]
+      interval: 10s
+      timeout: 6s
+      # The node waits for the other hosts.
+      start_period: 10m
+
+  backup:
+    <<: *common
+    profiles: [backup]
+    command:
+      - cofrectl
+      - backup
+      - save
+      - ${BACKUP_TO}
+      - --every=${BACKUP_EVERY:-1h}
+      - --follow=${BACKUP_FOLLOW:-true}
+      - --keep=${BACKUP_KEEP:-48}
+      - --prove=${BACKUP_PROVE:-true}
+      - --compress=${BACKUP_COMPRESS:-false}
+      - --encrypt-to=${BACKUP_ENCRYPT_TO}
+      - --metrics-port=${BACKUP_METRICS_PORT:-0}

@@ -1,0 +1,8 @@
+#!/bin/sh
+# Prints the files that `cofrectl init` writes as C strings: cofre.env becomes production_cofre_env.
+set -eu
+for file; do
+    echo "static const char production_$(basename "$file" | tr . _)[] ="
+    sed 's/[\\"?]/\\&/g; s/.*/    "&\\n"/' "$file"
+    echo ';'
+done

@@ -1,0 +1,85 @@
+#!/bin/sh
+# Manages one host of a cluster from `cofrectl init`.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+usage() {
+    fail "usage: $0 COMMAND
+  install systemd|compose   copies this directory to /etc/cofre, and starts the node if it is stopped
+  restart                   restarts the node with its installed settings and version
+  stop                      stops the node and the backup job, even across reboots
+  run PROGRAM...            runs cofre-leave or cofre-recover"
+}
+
+compose() {
+    (cd /etc/cofre && docker compose "$@")
+}
+
+install_files() { # OWNER
+    if [ -e /etc/cofre/node.key ] && ! cmp -s "$here/node.key" /etc/cofre/node.key; then
+        fail "/etc/cofre has the key of another host or cluster; to replace it, move /etc/cofre away"
+    fi
+    if [ ! -e /etc/cofre/kind ] && [ -e /var/lib/cofre/data/member ]; then
+        fail "/var/lib/cofre/data belongs to an earlier installation; stop that node, and move its data away"
+    fi
+    # Root runs manage and Compose, so the node must not be able to change their files.
+    install -d -m 755 /etc/cofre
+    for file in trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
+        case $file in
+        manage) install -m 700 "$here/$file" /etc/cofre/new ;;
+        cofre.env | compose.yml) install -m 600 "$here/$file" /etc/cofre/new ;;
+        *) install -m 400 -o "$1" "$here/$file" /etc/cofre/new ;;
+        esac
+        mv /etc/cofre/new "/etc/cofre/$file"
+    done
+    ln -sf cofre.env /etc/cofre/.env
+    echo "$kind" >/etc/cofre/kind
+    install -d -m 700 -o "$1" /var/lib/cofre /var/lib/cofre/backups
+    sync -f /etc/cofre
+}
+
+# The job reads its settings only when it starts.
+restart_backups() {
+    case $kind,$(sed -n 's/^COMPOSE_PROFILES=//p' /etc/cofre/cofre.env | tail -n 1) in
+    systemd,backup) systemctl enable -q cofre-backup && systemctl --no-block restart cofre-backup ;;
+    systemd,*) systemctl disable -q --now cofre-backup ;;
+    compose,backup) compose up -d backup ;;
+    compose,*) compose --profile backup rm -sf backup ;;
+    esac
+}
+
+[ "$(id -u)" = 0 ] || fail "run this command as root"
+kind=$(cat /etc/cofre/kind 2>/dev/null) || kind=${2:-}
+[ "${1:-}" != install ] || [ "${2:-$kind}" = "$kind" ] || fail "this host was installed with $kind"
+case $kind,${1:-} in
+systemd,install)
+    # An older unit would ignore these settings, and start an open node.
+    systemctl cat cofre 2>/dev/null | grep -q /etc/cofre/cofre.env ||
+        fail "install the current cofre package first"
+    install_files cofre
+    systemctl enable -q --now --no-block cofre
+    restart_backups
+    ;;
+compose,install)
+    docker compose version >/dev/null || fail "install Docker Compose first"
+    install_files 10001
+    compose up -d --no-recreate etcd
+    restart_backups
+    ;;
+systemd,restart)
+    systemctl stop cofre
+    systemctl enable -q --now --no-block cofre
+    restart_backups
+    ;;
+compose,restart) compose up -d --force-recreate ;;
+systemd,stop) systemctl disable -q --now cofre-backup cofre ;;
+compose,stop) compose --profile backup down ;;
+systemd,run) shift && "$@" ;;
+compose,run) shift && compose exec -T etcd "$@" ;;
+*) usage ;;
+esac

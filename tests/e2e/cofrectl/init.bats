@@ -1,0 +1,64 @@
+#!/usr/bin/env bats
+# The files of `cofrectl init`. hosts/production.bats runs clusters with them.
+load ../helper
+
+setup() {
+    cd "$BATS_TEST_TMPDIR" || return
+    init 192.0.2.1 '[2001:db8::2]',c.example --backup s3://bucket/cofre
+}
+
+init() {
+    "$COFRECTL" init --dir . "$@"
+}
+
+# bats test_tags=first
+@test "hosts get no secret of the operator, and other users can read nothing" {
+    run -1 grep -rF -e "$(<operator/root.password)" -e AGE-SECRET -e "$(sed -n 3p operator/ca.key)" c.example
+    is "" "$(find . -mindepth 1 -type d -perm /077)"
+    is 192.0.2.1/cofre.env "$(grep -lx COMPOSE_PROFILES=backup -- */cofre.env)"
+    has "$(COFRE_CONTEXTS=operator/context.yaml "$COFRECTL" context list)" "https://[2001:db8::2]:2379"
+}
+
+@test "later runs keep all keys and settings" {
+    local step
+    find . -type f \( -name '*.key' -o -name '*.password' -o -name '*.pub' \) -exec sha256sum {} + >sums
+    printf '\xef\xbb\xbfETCD_LOG_LEVEL=warn\r\n' >operator/settings.env
+    init d.example C.EXAMPLE
+    run ! init --rotate-ca sign
+    has "$output" "the next step is --rotate-ca trust"
+    for step in trust trust sign finish; do init --rotate-ca "$step"; done
+    sha256sum -c sums
+    cmp c.example/trusted.pem operator/ca-2.pem
+    openssl verify -CAfile c.example/trusted.pem d.example/node.pem operator/root.pem
+    grep -x COFRE_HOSTS=192.0.2.1,2001:db8::2,c.example,d.example c.example/cofre.env
+    grep -x "BACKUP_TO='s3://bucket/cofre'" d.example/cofre.env
+    grep -x ETCD_LOG_LEVEL=warn d.example/cofre.env
+}
+
+@test "a removal also revokes the certificate from before a renewal" {
+    local file
+    cp 192.0.2.1/node.pem first.pem
+    "$COFRECTL" cert renew --days 30 --ca operator/ca.pem 192.0.2.1/node.pem
+    has "$(init)" "Issued a certificate for 192.0.2.1"
+    cp 192.0.2.1/node.pem second.pem
+    init --remove 192.0.2.1
+    verify() { openssl verify -crl_check -CAfile c.example/trusted.pem -CRLfile c.example/revoked.crl "$1"; }
+    verify c.example/node.pem
+    for file in first.pem second.pem; do
+        run ! verify "$file"
+        has "$output" "certificate revoked"
+    done
+    grep -x COMPOSE_PROFILES=backup 2001:db8::2/cofre.env
+}
+
+@test "mistakes change nothing" {
+    local before words
+    before=$(find . -type f -exec sha256sum {} +)
+    for words in ../x operator 192.0.2.4:2379 192.0.2.256 https://d 'a;b' --remove=d --backup=relative --rotate-ca=now; do
+        run -128 init d.example "$words"
+    done
+    is "$before" "$(find . -type f -exec sha256sum {} +)"
+    rm operator/ca-1.key
+    run ! init
+    [ ! -e operator/ca-1.key ]
+}

@@ -1,0 +1,146 @@
+#!/usr/bin/env bats
+# Runs the commands of docs/guides/production.md while a client writes. Each host has its own
+# systemd or its own Docker engine. LIVES=N SEED=FIRST adds lives whose steps are in random order.
+load ../helper
+load ../hosts
+load ../machines
+load ../production
+
+NET=192.0.2
+
+setup_file() {
+    make -C "$ROOT" -s BUILD="$BUILD" package
+}
+
+teardown() {
+    production_end
+}
+
+# Sets $picked to a random element.
+pick() { # ELEMENT...
+    local all=("$@")
+    picked=${all[RANDOM % $#]}
+}
+
+step_add_hosts() {
+    local spare
+    mapfile -t spare < <(printf '%s\n' 1 2 3 4 5 | grep -vxF "$(listed)")
+    page "Add hosts" "s/$NET.4/FIRST/; s/$NET.5/$NET.${spare[1]}/; s/FIRST/$NET.${spare[0]}/"
+}
+
+step_remove_host() {
+    cp "cofre-cluster/$NET.$picked"/node.{pem,key} .
+    page "Remove a host" "s/$NET.1/$NET.$picked/"
+    wait_for 20 all_reject node
+    wipe "$picked"
+}
+
+step_lose_disk() {
+    wipe "$picked"
+    page "Replace a disk"
+}
+
+step_rotate_ca() {
+    cp cofre-cluster/operator/root.{pem,key} .
+    page "Rotate the CA"
+    wait_for 20 all_reject root
+}
+
+step_revoke_client() {
+    rm -f app.pem app.key
+    page "Add an application"
+    page "Revoke a client"
+    wait_for 20 all_reject app
+}
+
+step_change_password() {
+    local old
+    old=$(<cofre-cluster/operator/root.password)
+    page "Change a password"
+    run ! as_nobody "$picked" --user "root:$old" get x
+    has "$output" "invalid user ID or password"
+    as_nobody "$picked" --user "root:$(<cofre-cluster/operator/root.password)" get x
+}
+
+step_upgrade() {
+    local i quota=$((3000000000 + RANDOM))
+    echo "ETCD_QUOTA_BACKEND_BYTES=$quota" >>cofre-cluster/operator/settings.env
+    page "Upgrade or change a setting"
+    for i in $(listed); do wait_for 30 has_lines 1 "$quota" as_root "$i" endpoint status -w json; done
+    [ "$KIND" != systemd ] || install_package "$picked"
+}
+
+# A disaster may lose the writes that are acknowledged after this function, up to forgive_writes.
+note_safe_writes() { # COMMAND...: succeeds if the key in its last argument is safe
+    safe=$(wc -l <acknowledged)
+    wait_for 60 "$@" "$(sed -n "${safe}p" acknowledged)"
+}
+
+forgive_writes() {
+    tail -n "+$((safe + 1))" acknowledged >>forgiven
+}
+
+step_lose_quorum() {
+    local i
+    note_safe_writes as_root "$picked" get
+    for i in $(listed); do [ "$i" = "$picked" ] || wipe "$i"; done
+    wait_for 30 has_no_leader "$picked"
+    forgive_writes
+    page "Recover from the loss of quorum" "s/$NET.1/$NET.$picked/"
+}
+
+step_lose_everything() {
+    local i
+    note_safe_writes is_backed_up
+    for i in $(listed); do wipe "$i"; done
+    forgive_writes
+    page "Restore after losing everything"
+    run ! inside "$picked" grep -r AGE-SECRET /etc/cofre
+}
+
+live() { # STEP...
+    local step
+    production_start
+    for step; do
+        # shellcheck disable=SC2046 # numbers
+        pick $(listed)
+        echo "==== $step, with host $picked, after $SECONDS s"
+        "step_$step"
+        check_cluster
+    done
+    production_stop
+}
+
+STEPS=(add_hosts remove_host lose_disk rotate_ca revoke_client change_password upgrade lose_quorum
+    lose_everything)
+
+# A host is removed only after two were added.
+live_randomly() { # SEED
+    local steps=("${STEPS[@]/*_host*/resize}") i k held
+    echo "==== seed $1"
+    RANDOM=$1
+    for i in "${!steps[@]}"; do
+        k=$((RANDOM % (i + 1))) held=${steps[i]}
+        steps[i]=${steps[k]} steps[k]=$held
+    done
+    held=${steps[*]}
+    held=${held/resize/add_hosts}
+    read -ra steps <<<"${held/resize/remove_host}"
+    live "${steps[@]}"
+}
+
+live_with() { # KIND
+    local seed
+    production_begin "$1"
+    RANDOM=0
+    live "${STEPS[@]}"
+    for ((seed = ${SEED:-1}; seed < ${SEED:-1} + ${LIVES:-0}; seed++)); do live_randomly "$seed"; done
+}
+
+@test "the life of a cluster with the Debian package" {
+    live_with systemd
+}
+
+@test "the life of a cluster with Docker Compose" {
+    live_with compose
+}
