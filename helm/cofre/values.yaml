@@ -196,6 +196,12 @@ startFromSnapshot:
   identitySecret: ""
   # For S3, a Secret in the same format as `backup.existingSecret`.
   existingSecret: ""
+s3:
+  # A Secret with the CA certificate of a private S3 endpoint, for backups,
+  # restores and the witness.
+  caSecret: ""
+  # The file name of the CA certificate in that Secret.
+  caFilename: ca.crt
 defrag:
   # Creates a CronJob that defragments the nodes one at a time to free disk
   # space.
@@ -225,6 +231,8 @@ metrics:
     additionalLabels: {}
     # Prometheus relabeling rules.
     relabelings: []
+    # Prometheus relabeling rules for the scraped samples.
+    metricRelabelings: []
   prometheusRule:
     # Creates a PrometheusRule with the alerts, for the Prometheus Operator.
     enabled:
@@ -254,6 +262,12 @@ service:
     client: ""
   # Annotations for the client Service.
   annotations: {}
+  # Labels for the client Service.
+  labels: {}
+  # `SingleStack`, `PreferDualStack` or `RequireDualStack`, for all Services.
+  ipFamilyPolicy: ""
+  # The IP families of all Services, such as `[IPv6, IPv4]`.
+  ipFamilies: []
   # The IP address of the Service. If empty, Kubernetes assigns one. With
   # `None`, the Service name resolves to the pod addresses.
   clusterIP: ""
@@ -281,6 +295,8 @@ service:
     name: ""
     # Annotations for the headless Service.
     annotations: {}
+    # Labels for the headless Service.
+    labels: {}
 networkPolicy:
   # Creates a NetworkPolicy that allows only other nodes to connect to the peer
   # port.
@@ -387,6 +403,14 @@ schedulerName: ""
 runtimeClassName: ""
 # Extra entries for `/etc/hosts`.
 hostAliases: []
+# Runs the nodes on the host's network, where network policies do not apply.
+# Each one needs its own machine, with ports 2379 to 2381 free.
+hostNetwork: false
+# The DNS policy of the nodes and jobs. With `hostNetwork`, the nodes default to
+# `ClusterFirstWithHostNet`.
+dnsPolicy: ""
+# DNS settings for the nodes and jobs: `nameservers`, `searches` and `options`.
+dnsConfig: {}
 # The security context of the pods. OpenShift assigns the user and groups
 # itself; see
 # `global.compatibility.openshift.adaptSecurityContext` (`auto`, `force` or `disabled`).
@@ -421,4 +445,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 1
+valuesRevision: 2

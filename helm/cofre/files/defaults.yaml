@@ -81,6 +81,9 @@ startFromSnapshot:
   at: ""
   identitySecret: ""
   existingSecret: ""
+s3:
+  caSecret: ""
+  caFilename: ca.crt
 defrag:
   enabled:
   cronjob:
@@ -95,6 +98,7 @@ metrics:
     scrapeTimeout: ""
     additionalLabels: {}
     relabelings: []
+    metricRelabelings: []
   prometheusRule:
     enabled:
     namespace: ""
@@ -110,6 +114,9 @@ service:
   nodePorts:
     client: ""
   annotations: {}
+  labels: {}
+  ipFamilyPolicy: ""
+  ipFamilies: []
   clusterIP: ""
   externalIPs: []
   externalTrafficPolicy: ""
@@ -122,6 +129,7 @@ service:
   headless:
     name: ""
     annotations: {}
+    labels: {}
 networkPolicy:
   enabled:
   allowExternal: true
@@ -169,6 +177,9 @@ priorityClassName: ""
 schedulerName: ""
 runtimeClassName: ""
 hostAliases: []
+hostNetwork: false
+dnsPolicy: ""
+dnsConfig: {}
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001
@@ -187,4 +198,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 1
+valuesRevision: 2

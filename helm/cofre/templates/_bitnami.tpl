@@ -67,6 +67,7 @@ metrics.podMonitor.interval metrics.serviceMonitor.interval 30s
 metrics.podMonitor.scrapeTimeout metrics.serviceMonitor.scrapeTimeout
 metrics.podMonitor.additionalLabels metrics.serviceMonitor.additionalLabels
 metrics.podMonitor.relabelings metrics.serviceMonitor.relabelings
+metrics.podMonitor.metricRelabelings metrics.serviceMonitor.metricRelabelings
 {{- end -}}
 
 {{/* Values that the chart rejects, and what to use instead. NAME=VALUE means that this one

@@ -54,6 +54,7 @@ serviceAccountName, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
+{{- $s3 := ternary (include "cofre.s3Environment" $) "" (eq .name "backup") -}}
 {{- $own := dict (printf "%s-client" (include "cofre.name" $)) "true" -}}
 {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .metricsPort) -}}
 metadata: {{- include "cofre.jobMetadata" (list $ .name $own (ternary $scrape dict (all .metricsPort $.Values.metrics.enabled))) | nindent 2 }}
@@ -68,18 +69,17 @@ spec:
   {{- with include "cofre.podSecurityContext" $ }}
   securityContext: {{- . | nindent 4 }}
   {{- end }}
-  {{- with $.Values.nodeSelector }}
-  nodeSelector: {{- toYaml . | nindent 4 }}
+  {{- range $key := list "dnsPolicy" "dnsConfig" "nodeSelector" "tolerations" }}
+  {{- with get $.Values $key }}
+  {{- dict $key . | toYaml | nindent 2 }}
   {{- end }}
-  {{- with $.Values.tolerations }}
-  tolerations: {{- toYaml . | nindent 4 }}
   {{- end }}
   containers:
     - name: {{ .name }}
       image: {{ include "cofre.image" $ }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: {{- toYaml .command | nindent 8 }}
-      {{- with include "cofre.clientEnvironment" (list $ (include "cofre.url" $)) }}
+      {{- with print (include "cofre.clientEnvironment" (list $ (include "cofre.url" $))) $s3 }}
       env: {{- . | trim | nindent 8 }}
       {{- end }}
       {{- with .envFrom }}
@@ -101,6 +101,9 @@ spec:
         {{- if $hasSecret }}
         - { name: client-certificates, mountPath: /certificates/client, readOnly: true }
         {{- end }}
+        {{- if $s3 }}
+        - { name: s3-ca, mountPath: /certificates/s3, readOnly: true }
+        {{- end }}
         {{- if .claim }}
         - { name: claim, mountPath: {{ .mountPath }} }
         {{- end }}
@@ -110,6 +113,9 @@ spec:
     {{- if $hasSecret }}
     - name: client-certificates
       secret: { secretName: {{ toYaml $.Values.auth.client.existingSecret }}, defaultMode: 0440 }
+    {{- end }}
+    {{- if $s3 }}
+    {{- include "cofre.s3Volume" $ | nindent 4 }}
     {{- end }}
     {{- if .claim }}
     - name: claim
@@ -141,6 +147,7 @@ spec:
 {{- with .Values.witness }}
 - { name: ETCD_WITNESS, value: {{ toYaml . }} }
 {{- end }}
+{{- include "cofre.s3Environment" . }}
 {{- if $start.enabled }}
 {{ include "cofre.restoreEnvironment" . }}
 {{- end }}

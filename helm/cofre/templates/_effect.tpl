@@ -73,6 +73,12 @@ service.{{ . }}: set service.type=LoadBalancer
 {{- if not (has .service.type (list "NodePort" "LoadBalancer")) }}
 service.nodePorts.client: set service.type=NodePort
 {{- end }}
+{{- if not (.s3).caSecret }}
+s3.caFilename: set s3.caSecret
+{{- end }}
+{{- if .hostNetwork }}
+networkPolicy.enabled: set hostNetwork=false
+{{- end }}
 {{- if and .networkPolicy.enabled .networkPolicy.allowExternal }}
 networkPolicy.ingressNSMatchLabels: set networkPolicy.allowExternal=false
 networkPolicy.ingressNSPodMatchLabels: set networkPolicy.allowExternal=false

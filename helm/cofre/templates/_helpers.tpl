@@ -94,6 +94,15 @@ the namespace's "default", which always exists. "helm template" cannot look for 
 {{- .Values.service.headless.name | default (printf "%s-peers" (include "cofre.name" .)) -}}
 {{- end -}}
 
+{{/* The IP families in the spec of a Service. */}}
+{{- define "cofre.ipFamilies" -}}
+{{- range $key := list "ipFamilyPolicy" "ipFamilies" }}
+{{- with get $.Values.service $key }}
+{{- dict $key . | toYaml | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
 {{/* The DNS domain of the pods. */}}
 {{- define "cofre.domain" -}}
 {{ include "cofre.peersService" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

@@ -43,6 +43,7 @@ auth.client.certFilename cert.pem
 auth.client.certKeyFilename key.pem
 auth.peer.certFilename cert.pem
 auth.peer.certKeyFilename key.pem
+s3.caFilename ca.crt
 {{- end -}}
 
 {{- define "cofre.fillIn" -}}

@@ -69,3 +69,20 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 token {{ .Values.auth.token.privateKey.existingSecret }}
 {{- end }}
 {{- end -}}
+
+{{/* Empty unless the S3 endpoint has a private CA. */}}
+{{- define "cofre.s3Environment" -}}
+{{- if (.Values.s3).caSecret }}
+- name: AWS_CA_BUNDLE
+  value: /certificates/s3/ca.crt
+{{- end }}
+{{- end -}}
+
+{{/* Contains only the CA certificate, because the Secret may also hold the S3 server's key. */}}
+{{- define "cofre.s3Volume" -}}
+- name: s3-ca
+  secret:
+    secretName: {{ toYaml .Values.s3.caSecret }}
+    defaultMode: 0444
+    items: [{ key: {{ toYaml .Values.s3.caFilename }}, path: ca.crt }]
+{{- end -}}

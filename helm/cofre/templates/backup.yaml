@@ -15,6 +15,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $own }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   # Backups are kept when the release is uninstalled.
   {{- include "cofre.annotations" (list $ (dict "helm.sh/resource-policy" "keep")) }}
@@ -33,6 +34,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $job }}-{{ sha256sum $first | trunc 6 }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
@@ -50,10 +52,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $own }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labelsAnd" (list $ (merge (dict "app.kubernetes.io/component" "backup") (include "cofre.clusterLabel" $ | fromYaml))) | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
   clusterIP: None
+  {{- include "cofre.ipFamilies" $ }}
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: cofre-backup
@@ -67,6 +71,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $own }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
@@ -83,6 +88,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $job }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:

@@ -4,6 +4,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "cofre.name" . | toYaml }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . dict) }}
 data:

@@ -4,6 +4,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ include "cofre.cronJobName" (list (include "cofre.name" .) "defrag") }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . dict) }}
 spec:

@@ -5,6 +5,7 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: {{ include "cofre.name" $ | toYaml }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ .annotations) }}
 spec:

@@ -27,11 +27,13 @@ spec:
       {{- with .scrapeTimeout }}
       scrapeTimeout: {{ . }}
       {{- end }}
-      {{- with .relabelings }}
-      relabelings:
+      {{- range $key, $rules := pick . "relabelings" "metricRelabelings" }}
+      {{- with $rules }}
+      {{ $key }}:
         {{- range . }}
         {{- list (merge dict . (dict "action" "replace")) | toYaml | nindent 8 }}
         {{- end }}
+      {{- end }}
       {{- end }}
 ---
 {{- end }}

@@ -5,6 +5,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "cofre.name" $ | toYaml }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 spec:

@@ -5,6 +5,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "cofre.name" . | toYaml }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . dict) }}
 spec:

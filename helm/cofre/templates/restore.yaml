@@ -11,6 +11,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $claim }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- merge dict (.Values.persistence.labels | default dict) (include "cofre.selector" . | fromYaml) | toYaml | nindent 4 }}
   {{- include "cofre.annotations" (list . (merge (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-weight" "-1" "helm.sh/hook-delete-policy" "hook-failed") (.Values.persistence.annotations | default dict))) }}
 spec:
@@ -21,6 +22,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $job }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed")) }}
 spec:
@@ -75,6 +77,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $job }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "post-delete" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed")) }}
 spec:

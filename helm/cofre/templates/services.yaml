@@ -6,10 +6,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "cofre.peersService" . | toYaml }}
-  labels: {{- include "cofre.labelsAnd" (list . (merge (dict "app.kubernetes.io/component" "peers") (include "cofre.clusterLabel" . | fromYaml))) | nindent 4 }}
+  namespace: {{ toYaml $.Release.Namespace }}
+  labels: {{- include "cofre.labelsAnd" (list . (merge (dict "app.kubernetes.io/component" "peers") (include "cofre.clusterLabel" . | fromYaml) ($service.headless.labels | default dict))) | nindent 4 }}
   {{- include "cofre.annotations" (list . $service.headless.annotations) }}
 spec:
   clusterIP: None
+  {{- include "cofre.ipFamilies" $ }}
   publishNotReadyAddresses: true
   selector: {{- include "cofre.ownSelector" . | nindent 4 }}
   ports:
@@ -24,10 +26,12 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "cofre.name" . | toYaml }}
-  labels: {{- include "cofre.labels" . | nindent 4 }}
+  namespace: {{ toYaml $.Release.Namespace }}
+  labels: {{- include "cofre.labelsAnd" (list . $service.labels) | nindent 4 }}
   {{- include "cofre.annotations" (list . $service.annotations) }}
 spec:
   type: {{ $service.type }}
+  {{- include "cofre.ipFamilies" $ }}
   {{- range $key := list "clusterIP" "loadBalancerIP" "loadBalancerClass" "loadBalancerSourceRanges" "externalIPs" "externalTrafficPolicy" "sessionAffinity" "sessionAffinityConfig" }}
   {{- with get $service $key }}
   {{- dict $key . | toYaml | nindent 2 }}

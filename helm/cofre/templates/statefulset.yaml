@@ -14,6 +14,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ toYaml $name }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . (ternary (dict "cofre/restored-by-job" "true") dict (ne $byJob ""))) }}
 spec:
@@ -50,7 +51,11 @@ spec:
       securityContext: {{- . | nindent 8 }}
       {{- end }}
       {{- with include "cofre.imagePullSecrets" . }}{{ . | trim | nindent 6 }}{{ end }}
-      {{- range $key := list "priorityClassName" "schedulerName" "runtimeClassName" "nodeSelector" "tolerations" "hostAliases" "initContainers" }}
+      {{- /* On the host's network, the default policy would not resolve the names of the other pods. */}}
+      {{- with .Values.dnsPolicy | default (and .Values.hostNetwork "ClusterFirstWithHostNet") }}
+      dnsPolicy: {{ . }}
+      {{- end }}
+      {{- range $key := list "hostNetwork" "dnsConfig" "priorityClassName" "schedulerName" "runtimeClassName" "nodeSelector" "tolerations" "hostAliases" "initContainers" }}
       {{- with get $.Values $key }}
       {{ dict $key . | toYaml | nindent 6 | trim }}
       {{- end }}
@@ -164,6 +169,9 @@ spec:
             {{- $side := splitList " " . | first }}
             - { name: {{ $side }}-certificates, mountPath: /certificates/{{ $side }}, readOnly: true }
             {{- end }}
+            {{- if include "cofre.s3Environment" . }}
+            - { name: s3-ca, mountPath: /certificates/s3, readOnly: true }
+            {{- end }}
             {{- if $mountsBackups }}
             - { name: snapshot, mountPath: /snapshot, readOnly: true }
             {{- end }}
@@ -185,6 +193,9 @@ spec:
         {{- $words := splitList " " . }}
         - name: {{ first $words }}-certificates
           secret: { secretName: {{ last $words | toYaml }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if include "cofre.s3Environment" . }}
+        {{- include "cofre.s3Volume" . | nindent 8 }}
         {{- end }}
         {{- if $mountsBackups }}
         - name: snapshot

@@ -6,6 +6,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "cofre.passwordSecret" $ | toYaml }}
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ dict) }}
 type: Opaque
@@ -19,6 +20,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "cofre.name" $ }}-users
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ (dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) }}
 spec:

@@ -178,3 +178,26 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
         is "$(grep -cE 'image\.repository=|image: ' "$file")" "$(grep -cE 'ullPolicy[=: "]+Never' "$file")"
     done
 }
+
+@test "every object names its namespace" {
+    is "$(grep -rh '^metadata:$' "$CHART/templates" | wc -l)" \
+        "$(grep -rh '^  namespace: .*Release.Namespace' "$CHART/templates" | wc -l)"
+    is '["ns"]' "$(objects --set backup.enabled=true,defrag.enabled=true,networkPolicy.enabled=true |
+        jq -c 'map(.metadata.namespace) | unique')"
+}
+
+@test "nodes on the host's network resolve each other, and no network policy pretends to protect them" {
+    objects --set hostNetwork=true | jq -e '.[] | select(.kind == "StatefulSet").spec.template.spec |
+        .hostNetwork and .dnsPolicy == "ClusterFirstWithHostNet"'
+    refuses "networkPolicy.enabled has no effect" hostNetwork=true,networkPolicy.enabled=true
+}
+
+@test "the nodes and the backup job get the CA for S3, and nothing else from its Secret" {
+    objects --set backup.enabled=true,backup.to=s3://b/p,s3.caSecret=store,s3.caFilename=root.pem |
+        jq -e '[.. | objects | select(.containers) |
+            (.volumes[] | select(.secret.secretName == "store")) as $volume |
+            ($volume.secret.items | select(map(.key) == ["root.pem"])[0].path) as $file |
+            .containers[0] | (.volumeMounts[] | select(.name == $volume.name).mountPath) as $path |
+            select((.env | from_entries).AWS_CA_BUNDLE == "\($path)/\($file)").name] |
+            sort == ["backup", "cofre"]'
+}

@@ -81,7 +81,7 @@ synonyms() {
         *.size) setting='=9Gi' ;;
         *.interval | *.scrapeTimeout) setting='=9s' ;;
         *Labels) setting=.a=b ;;
-        *.relabelings | imagePullSecrets) setting='[0].name=b' ;;
+        *[rR]elabelings | imagePullSecrets) setting='[0].name=b' ;;
         *.keep | *.port | replicas) setting='=5' ;;
         *) setting='=word' ;;
         esac

@@ -8,6 +8,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ include "cofre.name" . }}-test
+  namespace: {{ toYaml $.Release.Namespace }}
   labels: {{- toYaml $pod.metadata.labels | nindent 4 }}
   {{- include "cofre.annotations" (list . (merge (dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") ($pod.metadata.annotations | default dict))) }}
 spec: {{- toYaml $pod.spec | nindent 2 }}
