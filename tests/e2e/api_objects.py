@@ -20,6 +20,8 @@ class Server(http.server.BaseHTTPRequestHandler):
             body = {"kind": "APIResourceList", "groupVersion": path.split("/", 2)[2],
                     "resources": [{"name": kind.lower() + "s", "kind": kind, "namespaced": True}
                                   for kind in KINDS[path]]}
+        elif path.endswith("/statefulsets"):
+            body = {"kind": "StatefulSetList", "apiVersion": "apps/v1", "items": []}
         elif os.path.exists(file):
             with open(file, encoding="utf-8") as text:
                 body = json.load(text)

@@ -139,8 +139,7 @@ spec:
       key: initial-cluster
 # For cofrectl in this pod, whose own file system is read-only.
 - { name: TMPDIR, value: /var/lib/cofre }
-{{- if not .Values.auth.peer.secureTransport }}
-# For "helm rollback" from a revision with TLS. cofre.checkPlaintext guards upgrades.
+{{- if and (not .Values.auth.peer.secureTransport) (include "cofre.allowsPlaintext" .) }}
 - name: ETCD_PEER_ALLOW_PLAINTEXT
   value: "true"
 {{- end }}

@@ -213,6 +213,16 @@ teardown() {
     run ! grep PLAINTEXT <<<"$output"
 }
 
+@test "without lookup, only auth.peer.allowPlaintext lets the nodes turn TLS off" {
+    run -0 render
+    run ! grep PLAINTEXT <<<"$output"
+    has "$(render --set auth.peer.allowPlaintext=true)" ETCD_PEER_ALLOW_PLAINTEXT
+    # Helm can roll back to a first revision without TLS.
+    cd "$BATS_TEST_TMPDIR"
+    api_objects_start
+    has "$(render --dry-run=server)" ETCD_PEER_ALLOW_PLAINTEXT
+}
+
 # The API server adds these defaults inside lists and structures that are compared as a whole, and
 # drops stringData and empty labels.
 @test "objects are rendered as the API server stores them" {
