@@ -19,5 +19,5 @@ discovery-token discovery-endpoints discovery-cacert discovery-cert discovery-ke
 discovery-user discovery-password log-format log-level log-outputs cert-file key-file \
 trusted-ca-file auto-tls client-cert-auth client-crl-file client-cert-allowed-hostname \
 peer-cert-file peer-key-file peer-trusted-ca-file peer-auto-tls peer-client-cert-auth \
-peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname" "$@")
+peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname auto-compaction-mode" "$@")
 eval "$variables"

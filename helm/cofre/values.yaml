@@ -21,7 +21,8 @@ clusterDomain: cluster.local
 # Extra flags for each node, for example `["--quota-backend-bytes=8589934592"]`.
 extraArgs: []
 # Extra environment variables for each node, with `name` and either `value` or
-# `valueFrom`. `ETCD_*` variables set the node's flags.
+# `valueFrom`. `ETCD_*` variables set the node's flags. To override a flag that
+# the chart sets, such as a URL, use `extraArgs`.
 extraEnvVars: []
 # A ConfigMap with extra environment variables for each node.
 extraEnvVarsCM: ""

@@ -108,9 +108,14 @@ spec:
             - --initial-advertise-peer-urls={{ $peer }}://$(POD_NAME).{{ include "cofre.domain" . }}:2380
             - --initial-cluster-token={{ .Values.clusterToken | default (printf "%s/%s" .Release.Namespace .Release.Name) }}
             - --initial-cluster-state=new
+            {{- /* Defaults are omitted, because a flag overrides the user's variable. */}}
+            {{- if ne .Values.logLevel "info" }}
             - --log-level={{ .Values.logLevel }}
+            {{- end }}
+            {{- if ne (.Values.autoCompactionMode | default "periodic") "periodic" }}
+            - --auto-compaction-mode={{ .Values.autoCompactionMode }}
+            {{- end }}
             {{- with .Values.autoCompactionRetention }}
-            - --auto-compaction-mode={{ $.Values.autoCompactionMode | default "periodic" }}
             - --auto-compaction-retention={{ . }}
             {{- end }}
             {{- if include "cofre.hasMetricsPort" . }}

@@ -201,3 +201,10 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
             select((.env | from_entries).AWS_CA_BUNDLE == "\($path)/\($file)").name] |
             sort == ["backup", "cofre"]'
 }
+
+@test "no default of the chart overrides a variable, and the compaction mode applies to any retention" {
+    run -0 render --set extraEnvVarsCM=settings,autoCompactionRetention=9
+    run ! grep -e --log-level -e --auto-compaction-mode <<<"$output"
+    has "$(render --set extraEnvVarsCM=settings,autoCompactionMode=revision)" \
+        --auto-compaction-mode=revision
+}
