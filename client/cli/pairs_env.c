@@ -4,6 +4,7 @@
  *   [export] NAME=value        # a comment begins after a blank
  *   NAME: value
  *   NAME='literal except for \', also over several lines'
+ *   NAME='it'\''s'             # or 'it'"'"'s', as programs quote for a shell
  *   NAME="with \a \b \f \n \r \t \v \" \\ \$ and the octal \0101"
  *   NAME                       # has the value of the environment
  *
@@ -159,7 +160,6 @@ static void pairs_env_take_escape(struct env_reading *e)
 static bool pairs_env_take_quoted(struct env_reading *e, bool has_escapes)
 {
     uint8_t quote = pairs_env_peek(e, 0);
-    e->value.size = 0;
     e->at++;
     for (uint8_t c; (c = pairs_env_peek(e, 0)) != quote;) {
         uint8_t next = pairs_env_peek(e, 1);
@@ -198,6 +198,28 @@ static bool pairs_env_end_quoted(struct env_reading *e)
            pairs_env_peek(&ahead, 0) == '=';
 }
 
+/* Reads single-quoted parts and the apostrophes between them, as a shell does.
+ * Returns false if anything else follows on the line. */
+static bool pairs_env_take_shell_word(struct env_reading *e)
+{
+    for (;;) {
+        struct slice rest = slice_from(e->r->text, e->at);
+        if (slice_starts(rest, slice_str("\\'"))) {
+            buf_append_byte(&e->value, '\'');
+            e->at += 2;
+        } else if (slice_starts(rest, slice_str("\"'\""))) {
+            buf_append_byte(&e->value, '\'');
+            e->at += 3;
+        } else if (pairs_env_peek(e, 0) != '\'') {
+            return pairs_env_end_line(e);
+        } else if (!pairs_env_take_quoted(e, false) ||
+                   pairs_env_peek(e, 0) == '\'') {
+            /* 'it''s' has an apostrophe in YAML, but none in a shell. */
+            return false;
+        }
+    }
+}
+
 static int pairs_env_quoted(struct env_reading *e)
 {
     size_t start = e->at;
@@ -205,10 +227,10 @@ static int pairs_env_quoted(struct env_reading *e)
     if (is_closed && pairs_env_end_quoted(e)) {
         return 0;
     }
-    /* Compose rejects 'C:\dir\', which has only one possible meaning. */
+    /* Compose rejects 'C:\dir\' and 'it'\''s', which are unambiguous. */
     e->at = start;
-    if (pairs_env_peek(e, 0) == '\'' && pairs_env_take_quoted(e, false) &&
-        pairs_env_end_line(e)) {
+    e->value.size = 0;
+    if (pairs_env_peek(e, 0) == '\'' && pairs_env_take_shell_word(e)) {
         e->differs_in_compose = true;
         return 0;
     }

@@ -324,6 +324,11 @@ static const char *const files[][3] = {
     {".env", "A=1\t# one\n", "A=1;differently by Docker Compose"},
     {".env", "A='C:\\'\nB='x'\n", "A=C:\\;B=x;differently by Docker Compose"},
     {".env", "A=\"\\012\"\n", "A=\\012;differently by Docker Compose"},
+    {".env", "A='it'\\''s'\nB='x'\n", "A=it's;B=x;differently by Docker"},
+    {".env", "A='it'\"'\"'s' # c\n", "A=it's;differently by Docker"},
+    {".env", "A=''\\''a\n'\\'\n", "A='a\n';differently by Docker"},
+    {".env", "A='it'\\''s\n", "!unexpected text after"},
+    {".env", "A='it''s'\n", "!unexpected text after"},
     {".env", "Log:Level=1\n", "Log:Level=1;differently by Docker Compose"},
     {".env", "=1\n", "!a key is empty"},
     /* .properties */
