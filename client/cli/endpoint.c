@@ -24,17 +24,18 @@ void endpoint_call_all(struct cli *x, const char *what,
     *ret = (struct answers){
         .endpoints = arena_alloc(a, (count + 1) * sizeof *ret->endpoints),
         .replies = arena_alloc(a, (count + 1) * sizeof *ret->replies),
+        .findings = arena_alloc(a, (count + 1) * sizeof *ret->findings),
     };
-    if (request->descriptor == &pb__status_request__descriptor &&
-        !cli_emulates_etcd(x)) {
-        ret->versions = arena_alloc(a, (count + 1) * sizeof *ret->versions);
-    }
+    bool wants_findings =
+        request->descriptor == &pb__status_request__descriptor &&
+        !cli_emulates_etcd(x);
     for (size_t i = 0; i < count; i++) {
         struct cofre *c = cli_open_one(x, endpoints[i]);
         struct cofre_reply *reply = NULL;
         if (cli_try_call(c, request, &reply) == COFRE_OK) {
-            if (ret->versions) {
-                ret->versions[ret->count] = cli_findings_version(c, a);
+            ret->findings[ret->count] = NULL;
+            if (wants_findings) {
+                cli_findings_call(c, true, &ret->findings[ret->count]);
             }
             ret->endpoints[ret->count] = endpoints[i];
             ret->replies[ret->count++] = reply;
@@ -51,6 +52,7 @@ void answers_free(struct answers *answers)
 {
     for (size_t i = 0; i < answers->count; i++) {
         cofre_reply_free(answers->replies[i]);
+        cofre_reply_free(answers->findings[i]);
     }
 }
 
@@ -63,11 +65,14 @@ void answers_json(const struct answers *all, const char *name)
         cli_json_string(&out, slice_str(all->endpoints[i]));
         buf_printf(&out, ",\"%s\":", name);
         cli_json_message(&out, cofre_reply_message(all->replies[i]), false);
-        if (all->versions && all->versions[i].number[0]) {
+        if (all->findings[i]) {
+            const Pbf__ListResponse *list =
+                CLI_MESSAGE(Pbf__ListResponse, all->findings[i]);
             buf_append_str(&out, ",\"Cofre\":{\"version\":");
-            cli_json_string(&out, slice_str(all->versions[i].number));
+            cli_json_string(&out, slice_str(list->version));
             buf_append_str(&out, ",\"commit\":");
-            cli_json_string(&out, slice_str(all->versions[i].commit));
+            cli_json_string(&out, slice_str(list->commit));
+            cli_findings_json(&out, list);
             buf_append_byte(&out, '}');
         }
         buf_append_byte(&out, '}');
@@ -164,8 +169,8 @@ static void status_rows(struct cli *x, const struct answers *all)
         "DOWNGRADE ENABLED"};
     struct arena *a = &x->flags.arena;
     bool has_cofre = false;
-    for (size_t i = 0; all->versions && i < all->count; i++) {
-        has_cofre |= all->versions[i].number[0] != '\0';
+    for (size_t i = 0; i < all->count; i++) {
+        has_cofre |= all->findings[i] != NULL;
     }
     size_t columns = STATUS_COLUMNS + has_cofre;
     const char **cells =
@@ -176,11 +181,13 @@ static void status_rows(struct cli *x, const struct answers *all)
         status_row(a, all->endpoints[i],
                    CLI_MESSAGE(Pb__StatusResponse, all->replies[i]), row);
         if (has_cofre) {
-            const struct cli_version *v = &all->versions[i];
+            const Pbf__ListResponse *v =
+                all->findings[i]
+                    ? CLI_MESSAGE(Pbf__ListResponse, all->findings[i])
+                    : NULL;
             cells[STATUS_COLUMNS] = "COFRE";
             row[STATUS_COLUMNS] =
-                v->number[0] ? arena_printf(a, "%s %s", v->number, v->commit)
-                             : "";
+                v ? arena_printf(a, "%s %s", v->version, v->commit) : "";
         }
     }
     endpoint_print_rows(x, cells, columns, all->count + 1);

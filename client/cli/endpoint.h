@@ -9,8 +9,9 @@ struct answers {
     size_t count;
     const char **endpoints;
     struct cofre_reply **replies;
-    struct cli_version *versions; /* NULL: they were not requested */
-    char *error;                  /* text of the last failure; NULL: none */
+    /* Requested only with the status. An entry is NULL for etcd. */
+    struct cofre_reply **findings;
+    char *error; /* text of the last failure; NULL: none */
 };
 
 /* Reports each failure on standard error; `what` names the requested thing. */

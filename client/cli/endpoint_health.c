@@ -197,11 +197,11 @@ static struct cofre_header health_identify(struct cofre *c)
 
 /* The exit status does not depend on the findings. They come from the member
  * that has listed the others, because a listed address may belong to another
- * cluster by now. If that member is unhealthy, a healthy one knows more. cofre
- * 0.1 has none, and reports its witness and slow members in other calls.
- */
-static void health_print_findings(struct cli *x, const struct health *all,
-                                  size_t count)
+ * cluster by now. If that member is unhealthy, a healthy one knows more.
+ * The result is that of cli_findings_call(). */
+static const Pbf__ListResponse *
+health_request_findings(struct cli *x, const struct health *all, size_t count,
+                        struct cofre_reply **ret_reply)
 {
     cli_connect(x, true);
     const struct cofre_header own = health_identify(x->client);
@@ -217,12 +217,24 @@ static void health_print_findings(struct cli *x, const struct health *all,
             asked[at] = all[i].client;
         }
     }
-    bool is_printed = asked_count == 0 && cli_findings_print(x->client);
-    for (size_t i = 0; i < asked_count && !is_printed; i++) {
-        is_printed = cli_findings_print(asked[i]);
+    if (asked_count == 0) {
+        asked[asked_count++] = x->client;
+    }
+    const Pbf__ListResponse *list = NULL;
+    for (size_t i = 0; i < asked_count && list == NULL; i++) {
+        list = cli_findings_call(asked[i], false, ret_reply);
     }
     free(asked);
-    if (is_printed) {
+    return list;
+}
+
+/* cofre 0.1 has no findings, and reports its witness and slow members in other
+ * calls. */
+static void health_print_findings(const Pbf__ListResponse *list,
+                                  const struct health *all, size_t count)
+{
+    if (list) {
+        cli_findings_print_list(list);
         return;
     }
     health_warn_of_slow_members(all, count);
@@ -231,7 +243,10 @@ static void health_print_findings(struct cli *x, const struct health *all,
     }
 }
 
-static void health_json(const struct health_queue *q)
+/* Each entry repeats the cluster's findings, if there is a `list`, because
+ * scripts expect an array of endpoints. */
+static void health_json(const struct health_queue *q,
+                        const Pbf__ListResponse *list)
 {
     struct buf out = BUF_INIT(SIZE_MAX);
     buf_append_byte(&out, '[');
@@ -245,6 +260,9 @@ static void health_json(const struct health_queue *q)
         if (*h->error) {
             buf_append_str(&out, ",\"error\":");
             cli_json_string(&out, slice_str(h->error));
+        }
+        if (list) {
+            cli_findings_json(&out, list);
         }
         buf_append_byte(&out, '}');
     }
@@ -309,16 +327,24 @@ void cli_endpoint_health(struct cli *x, int argc, char **argv)
     }
     endpoint_check_all(all, count, &queue);
     endpoint_explain(x, all, count);
-    if (x->format == CLI_JSON) {
-        health_json(&queue);
-    } else if (x->format == CLI_TABLE) {
+    /* Text is printed first, because the findings may take a while. */
+    if (x->format == CLI_TABLE) {
         health_table(&queue);
-    } else {
+    } else if (x->format != CLI_JSON) {
         health_lines(x, &queue);
     }
-    if (pflag_bool(&x->flags, "cluster") && !cli_emulates_etcd(x)) {
-        health_print_findings(x, all, count);
+    bool wants_findings =
+        pflag_bool(&x->flags, "cluster") && !cli_emulates_etcd(x);
+    struct cofre_reply *reply = NULL;
+    const Pbf__ListResponse *list =
+        wants_findings ? health_request_findings(x, all, count, &reply) : NULL;
+    if (x->format == CLI_JSON) {
+        health_json(&queue, list);
     }
+    if (wants_findings) {
+        health_print_findings(list, all, count);
+    }
+    cofre_reply_free(reply);
     for (size_t i = 0; i < count; i++) {
         all_healthy &= all[i].is_healthy;
         cofre_close(all[i].client);

@@ -28,15 +28,11 @@ static void cli_findings_line(struct buf *out, const char *label,
     buf_append_byte(out, '\n');
 }
 
-bool cli_findings_print(struct cofre *c)
+void cli_findings_print_list(const Pbf__ListResponse *list)
 {
-    struct cofre_reply *reply;
     struct buf out = BUF_INIT(SIZE_MAX);
-    const Pbf__ListResponse *list = cli_findings_call(c, false, &reply);
-    if (list) {
-        cli_findings_line(&out, "", list->summary);
-    }
-    for (size_t i = 0; list && i < list->n_findings; i++) {
+    cli_findings_line(&out, "", list->summary);
+    for (size_t i = 0; i < list->n_findings; i++) {
         const Pbf__Finding *f = list->findings[i];
         top_text(&out, slice_str(f->severity), TEXT_COLUMNS);
         buf_append_byte(&out, ' ');
@@ -48,8 +44,29 @@ bool cli_findings_print(struct cofre *c)
     fflush(stdout);
     fputs(buf_text(&out), stderr);
     buf_release(&out);
+}
+
+void cli_findings_print(struct cofre *c)
+{
+    struct cofre_reply *reply;
+    const Pbf__ListResponse *list = cli_findings_call(c, false, &reply);
+    if (list) {
+        cli_findings_print_list(list);
+    }
     cofre_reply_free(reply);
-    return list != NULL;
+}
+
+void cli_findings_json(struct buf *out, const Pbf__ListResponse *list)
+{
+    buf_append_str(out, ",\"summary\":");
+    cli_json_string(out, slice_str(list->summary));
+    buf_printf(out, ",\"tolerated_failures\":%d,\"findings\":[",
+               list->tolerated_failures);
+    for (size_t i = 0; i < list->n_findings; i++) {
+        buf_append_str(out, i > 0 ? "," : "");
+        cli_json_message(out, &list->findings[i]->base, true);
+    }
+    buf_append_byte(out, ']');
 }
 
 bool cli_findings_await_witness(struct cofre *c, uint64_t timeout_ms)
@@ -69,17 +86,4 @@ bool cli_findings_await_witness(struct cofre *c, uint64_t timeout_ms)
         }
         usleep(PAUSE_US);
     }
-}
-
-struct cli_version cli_findings_version(struct cofre *c, struct arena *arena)
-{
-    struct cofre_reply *reply;
-    struct cli_version version = {"", ""};
-    const Pbf__ListResponse *list = cli_findings_call(c, true, &reply);
-    if (list) {
-        version.number = arena_strdup(arena, list->version);
-        version.commit = arena_strdup(arena, list->commit);
-    }
-    cofre_reply_free(reply);
-    return version;
 }

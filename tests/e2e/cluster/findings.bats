@@ -41,6 +41,10 @@ resolve() { # MEMBER NAME
     cluster_init 3
     cluster_start
     wait_for 20 health_has "3 voters, 3 healthy: survives the failure of any one"
+    ctl endpoint health --cluster -w json |
+        jq -e 'length == 3 and all(.tolerated_failures == 1 and (.findings | type) == "array")'
+    local down='.tolerated_failures == 0 and
+        any(.findings[]; .name == "member_down" and (.member_id as $id | .remedy | endswith($id)))'
     node_kill 3
     wait_for 20 health_has "warning member_down: m3 has not responded for"
     wait_for 20 health_has "3 voters, 2 healthy: survives no failure"
@@ -51,6 +55,8 @@ resolve() { # MEMBER NAME
     curl -s "$(node_url 2)/metrics" | grep -x 'cofre_findings{finding="member_down",severity="warning"} 1'
     # A member that only lacks a peer has no error in its status.
     ctl_on 2 endpoint status -w json | jq -e '.[0].Status.errors == null'
+    is true "$(ctl_on 2 endpoint status -w json | jq ".[0].Cofre | $down")"
+    is true "$(ctl_on 2 --command-timeout=2s endpoint health --cluster -w json | jq "all($down)")"
     wait_for 20 resolve 1 member_down
     wait_for 20 grep -q 'health finding resolved.*member_down' "$DIR/1.log"
     finds 1 no_witness

@@ -291,6 +291,8 @@ time.sleep(600)'
     run on_terminal "stty cols 80; $COFRECTL member list -w table; $COFRECTL endpoint status -w table"
     is 2 "$(grep -cE "^ID +$id" <<<"$output")"
     is "" "$(awk 'length > 80' <<<"$output")"
+    run on_terminal "stty cols 80; $COFRECTL endpoint status -w table | cat"
+    grep 'ENDPOINT.*DOWNGRADE ENABLED' <<<"$output"
 }
 
 @test "an unknown subcommand fails, also of cofre's own groups under the name etcdctl" {
