@@ -2,11 +2,10 @@
 {{- define "cofre.clientEnvironment" -}}
 {{- $ := index . 0 -}}
 {{- $client := $.Values.auth.client -}}
-{{- $ca := include "cofre.caFilename" $client -}}
 {{- if $client.secureTransport }}
-{{- if and $ca (include "cofre.hasSecret" $client) }}
+{{- with include "cofre.trustedFilename" $ }}
 - name: ETCDCTL_CACERT
-  value: /certificates/client/{{ $ca }}
+  value: /certificates/client/{{ . }}
 {{- else }}
 - name: ETCDCTL_INSECURE_SKIP_TLS_VERIFY
   value: "true"

@@ -13,6 +13,16 @@ auth.client or auth.peer. */}}
 {{- .caFilename | default (ternary "ca.crt" "" .enableAuthentication) -}}
 {{- end -}}
 
+{{/* The file in the client Secret with which the chart's pods verify the nodes; empty if they do
+not. The chart cannot see whether the Secret has a CA, so pods that send a password default to the
+nodes' own certificate. */}}
+{{- define "cofre.trustedFilename" -}}
+{{- $client := .Values.auth.client -}}
+{{- if and (include "cofre.hasSecret" $client) (not $client.insecureSkipVerify) -}}
+{{- include "cofre.caFilename" $client | default (and .Values.auth.rbac.create $client.certFilename) | default "" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Non-empty if health and metrics use a separate port, because the kubelet has no
 certificate, and Prometheus may not be able to reach the client port. */}}
 {{- define "cofre.hasMetricsPort" -}}

@@ -149,6 +149,25 @@ probed() { # NUMBER
     [ "$status" != 0 ]
 }
 
+@test "with a secret that has no CA, root logs in only to a server with its certificate" {
+    local name=t-cofre-0.$DOMAIN directory
+    for directory in secret secret/other; do
+        "$COFRECTL" cert ca --dir "$directory/ca"
+        "$COFRECTL" cert node "$name" --dir "$directory" --ca "$directory/ca/ca.pem"
+        rm -r "$directory/ca"
+    done
+    chmod -R a+rX .
+    render_pod auth.rbac.create=true,auth.rbac.rootPassword=r00t,replicas=1 \
+        --set auth.client.secureTransport=true,auth.client.existingSecret=s \
+        --set "auth.client.certFilename=$name.pem,auth.client.certKeyFilename=$name.key"
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    run_pods 0
+    wait_for 30 users_are_on
+    run ! docker run --rm --network "$TAG" --env-file env.0 \
+        -v "$PWD/secret/other:/certificates/client:ro" "$COFRE_IMAGE" cofrectl --command-timeout=1s get /x
+    has "$output" certificate
+}
+
 @test "certificates that the nodes make" {
     render_pod auth.client.secureTransport=true,auth.client.useAutoTLS=true,auth.peer.secureTransport=true,auth.peer.useAutoTLS=true
     run_pods 0 1 2

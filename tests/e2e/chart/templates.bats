@@ -140,6 +140,13 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$(tls peer useAutoTLS=true)" "- --peer-auto-tls"
 }
 
+@test "TLS: every pod that has the root password verifies the server, even without caFilename" {
+    objects --set auth.client.secureTransport=true,auth.client.existingSecret=s,backup.enabled=true \
+        --set auth.client.certFilename=tls.crt,auth.rbac.create=true,auth.rbac.existingSecret=root |
+        jq -e '[.. | .env? // empty | from_entries | select(has("ETCDCTL_PASSWORD"))] | length > 2 and
+            all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)'
+}
+
 @test "TLS: the kubelet's probes work without a certificate" {
     local all
     all=$(tls client existingSecret=web enableAuthentication=true)
