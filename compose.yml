@@ -5,7 +5,7 @@
 # Set COMPOSE_PROFILES=backup,monitoring in .env to also take backups and run Prometheus and
 # Grafana; see docs/guides/backups.md and docs/guides/monitoring.md.
 # Add deploy/tls.yml to encrypt all traffic.
-# .env.example lists all variables.
+# .env.example describes the settings.
 
 x-node: &node
   image: ${COFRE_IMAGE:-cofre:latest}
@@ -15,6 +15,7 @@ x-node: &node
   restart: unless-stopped
   networks: [cofre]
   secrets: [restore-identity]
+  env_file: [deploy/compose/node.env, deploy/compose/s3.env]
   # Allows time to transfer leadership before the node stops.
   stop_grace_period: 20s
   user: "10001:10001"
@@ -31,18 +32,9 @@ x-node: &node
     retries: 6
     start_period: 10s
 
-# Credentials for S3 backups and for a cluster with authentication enabled.
+# Credentials for a cluster with authentication enabled.
 x-access: &access
   ETCDCTL_USER: ${ETCDCTL_USER:-}
-  AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
-  AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
-  AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
-  AWS_REGION: ${AWS_REGION:-}
-  AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
-  COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
-  COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
-  COFRE_S3_SSE: ${COFRE_S3_SSE:-}
-  COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
 
 x-environment: &environment
   <<: *access
@@ -62,6 +54,7 @@ x-environment: &environment
   ETCD_QUOTA_BACKEND_BYTES: ${ETCD_QUOTA_BACKEND_BYTES:-0}
   ETCD_AUTO_COMPACTION_MODE: ${ETCD_AUTO_COMPACTION_MODE:-periodic}
   ETCD_AUTO_COMPACTION_RETENTION: ${ETCD_AUTO_COMPACTION_RETENTION:-0}
+  ETCD_LEADER_PRIORITY: ${ETCD_LEADER_PRIORITY:-1}
   ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
 
 services:
@@ -75,7 +68,10 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre1:2379
       ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT1:-2379}
     ports: ["127.0.0.1:${COFRE_PORT1:-2379}:2379"]
-    volumes: ["${COFRE_DATA:-data}1:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
+    volumes:
+      - ${COFRE_DATA:-data}1:/var/lib/cofre
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
   cofre2:
     <<: *node
     hostname: cofre2
@@ -86,7 +82,10 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre2:2379
       ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT2:-22379}
     ports: ["127.0.0.1:${COFRE_PORT2:-22379}:2379"]
-    volumes: ["${COFRE_DATA:-data}2:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
+    volumes:
+      - ${COFRE_DATA:-data}2:/var/lib/cofre
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
   cofre3:
     <<: *node
     hostname: cofre3
@@ -97,7 +96,10 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://cofre3:2379
       ETCD_PUBLISHED_CLIENT_PORT: ${COFRE_PORT3:-32379}
     ports: ["127.0.0.1:${COFRE_PORT3:-32379}:2379"]
-    volumes: ["${COFRE_DATA:-data}3:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
+    volumes:
+      - ${COFRE_DATA:-data}3:/var/lib/cofre
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
 
   # Takes periodic backups. If BACKUP_VOLUME is a host directory, it must be writable by user 10001.
   backup:
@@ -105,6 +107,7 @@ services:
     build: .
     profiles: [backup]
     secrets: [backup-recipients]
+    env_file: [deploy/compose/s3.env]
     command:
       - /bin/sh
       - -c
@@ -138,7 +141,9 @@ services:
       # Holds backups until they are encrypted or uploaded, and the data of the node that verifies
       # them. This is the image's volume, so no plaintext is written next to encrypted backups.
       TMPDIR: /var/lib/cofre
-    volumes: ["${BACKUP_VOLUME:-backups}:/backups:${BACKUP_MOUNT:-rw}"]
+    volumes:
+      - ${BACKUP_VOLUME:-backups}:/backups:${BACKUP_MOUNT:-rw}
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, -Y, "off", "http://127.0.0.1:2382/health"]
       interval: 5s

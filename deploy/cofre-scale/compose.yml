@@ -20,20 +20,26 @@ services:
     restart: unless-stopped
     networks: [default, cofre]
     secrets: [restore-identity]
+    env_file: [../compose/node.env, ../compose/s3.env]
     stop_grace_period: 20s
     user: "10001:10001"
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    volumes: ["${COFRE_DATA:-data}:/var/lib/cofre", "${BACKUP_VOLUME:-backups}:/backups:ro"]
+    volumes:
+      - ${COFRE_DATA:-data}:/var/lib/cofre
+      - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
     # One port per node.
     ports: ["127.0.0.1:${ClientPorts:-2379-2387}:2379"]
     environment:
       COFRE_SERVICE: cofre
       ETCD_INITIAL_CLUSTER_TOKEN: ${ClusterToken:-cofre}
+      ETCD_PEER_ALLOW_PLAINTEXT: ${ETCD_PEER_ALLOW_PLAINTEXT:-}
       ETCD_QUOTA_BACKEND_BYTES: ${ETCD_QUOTA_BACKEND_BYTES:-0}
       ETCD_AUTO_COMPACTION_MODE: ${ETCD_AUTO_COMPACTION_MODE:-periodic}
       ETCD_AUTO_COMPACTION_RETENTION: ${ETCD_AUTO_COMPACTION_RETENTION:-0}
+      ETCD_LEADER_PRIORITY: ${ETCD_LEADER_PRIORITY:-1}
       ETCD_LOG_LEVEL: ${ETCD_LOG_LEVEL:-info}
       COFRE_RESTORE: ${COFRE_RESTORE:-}
       COFRE_RESTORE_IDENTITY: ${COFRE_RESTORE_IDENTITY:-}
@@ -42,15 +48,6 @@ services:
       # cofrectl writes its temporary files here, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
-      AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
-      AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
-      AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
-      AWS_REGION: ${AWS_REGION:-}
-      AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
-      COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
-      COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
-      COFRE_S3_SSE: ${COFRE_S3_SSE:-}
-      COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
     healthcheck:
       test: [CMD, /usr/local/bin/cofrectl, endpoint, health]
       interval: 5s

@@ -27,6 +27,7 @@ services:
     restart: unless-stopped
     networks: [default, cofre]
     secrets: [restore-identity]
+    env_file: [node.env, s3.env]
     user: "10001:10001"
     read_only: true
     cap_drop: [ALL]
@@ -38,6 +39,7 @@ services:
     volumes:
       - ${COFRE_DATA:-data}:/var/lib/cofre
       - ${BACKUP_VOLUME:-backups}:/backups:ro
+      - ${COFRE_FILES:-/dev/null}:/cofre-files:ro
       - /etc/ssl/certs:/etc/ssl/certs:ro
       - ${WITNESS_VOLUME:-witness}:/witness:${WITNESS_MOUNT:-rw}
     command: [/usr/local/bin/cofre-start]
@@ -66,15 +68,6 @@ services:
       # cofrectl writes its temporary files here, because the root file system is read-only.
       TMPDIR: /var/lib/cofre
       ETCDCTL_USER: ${ETCDCTL_USER:-}
-      AWS_ACCESS_KEY_ID: ${AWS_ACCESS_KEY_ID:-}
-      AWS_SECRET_ACCESS_KEY: ${AWS_SECRET_ACCESS_KEY:-}
-      AWS_SESSION_TOKEN: ${AWS_SESSION_TOKEN:-}
-      AWS_REGION: ${AWS_REGION:-}
-      AWS_ENDPOINT_URL: ${AWS_ENDPOINT_URL:-}
-      COFRE_S3_STYLE: ${COFRE_S3_STYLE:-}
-      COFRE_S3_PART_MIB: ${COFRE_S3_PART_MIB:-}
-      COFRE_S3_SSE: ${COFRE_S3_SSE:-}
-      COFRE_S3_KMS_KEY: ${COFRE_S3_KMS_KEY:-}
     healthcheck:
       test: [CMD, /usr/local/bin/cofrectl, endpoint, health]
       interval: 5s

@@ -73,3 +73,10 @@ page() {
     "$ROOT/tests/lib/command_reference.sh" | diff "$page" -
     [ "$(grep -c '^| `' "$page")" -gt 80 ]
 }
+
+# bats test_tags=first
+@test "Compose has a variable for each flag of the node" {
+    local file=$ROOT/deploy/compose/node.env
+    [ -z "${RECORD:-}" ] || "$ROOT/tests/lib/node_variables.sh" >"$file"
+    "$ROOT/tests/lib/node_variables.sh" | diff "$file" -
+}

@@ -152,6 +152,7 @@ files() {
     is "$({
         echo COMPOSE_FILE
         echo COMPOSE_PROFILES
+        sed -n 's/^#\([A-Z0-9_]*\)=$/\1/p' "$ROOT/.env.example" | grep -xFf "$ROOT/deploy/compose/s3.env"
         cd "$ROOT" && { files && echo deploy/tls.yml; } |
             xargs grep -ohE '\$\{[A-Za-z0-9_]+' | cut -c3-
     } | sort -u)" \
@@ -194,6 +195,24 @@ values() { # VARIABLE
         is "$(jq '[.services[] | select(.healthcheck and .command[4] != "backup")] | length' config)" \
             "$(jq -r '.services[].volumes[]? | .source? // .' config | grep -c ^/srv/own)"
         is /backups "$(jq -r '.services.backup.command[6]' config)"
+    done
+}
+
+@test "every file passes flags and S3 settings on, but no other variables" {
+    local file
+    cd "$BATS_TEST_TMPDIR"
+    unset AWS_CA_BUNDLE
+    printf '%s\n' HostIP=192.0.2.1 ETCD_AUDIT_LOG=stdout "ETCD_AUDIT_LOG_PREFIX=\"it's #1\"" \
+        AWS_CA_BUNDLE=/cofre-files/ca.pem COFRE_FILES=/srv/files \
+        GRAFANA_PASSWORD=unrelated ETCD_DATA_DIR=unrelated ETCD_FORCE_NEW_CLUSTER=unrelated >settings
+    for file in $(files | grep -v certificates) compose.yml:deploy/tls.yml; do
+        echo "$file"
+        COMPOSE_FILE=$file compose --env-file "$PWD/settings" --profile backup config --format json >config
+        is stdout "$(values ETCD_AUDIT_LOG)"
+        is "it's #1" "$(values ETCD_AUDIT_LOG_PREFIX)"
+        jq -e '[.services[] | select(.healthcheck)] | all(.environment.AWS_CA_BUNDLE == "/cofre-files/ca.pem"
+            and any(.volumes[]; .source == "/srv/files" and .target == "/cofre-files"))' config
+        run ! grep unrelated config
     done
 }
 

@@ -121,6 +121,9 @@ rejects() { # LINE of .env, TEXT
     rejects COMPOSE_PORFILES=backup "COMPOSE_PORFILES has no effect"
     rejects ETCD_AUTO_COMPACTION_MODE=revision "set ETCD_AUTO_COMPACTION_RETENTION"
     echo ETCD_HEARTBEAT_INTERVAL=50 >>.env
+    deploy/check_env.sh docker compose
+    rejects ETCD_NAME=own "ETCD_NAME has no effect"
+    echo SSL_CERT_DIR=/cofre-files >>.env
     echo 'services: { cofre1: { env_file: .env } }' >compose.override.yml
     deploy/check_env.sh docker compose
     rm compose.override.yml
