@@ -18,12 +18,22 @@ from typing import Optional
 SONAME = "libcofre.so.0"
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
+BUILT = ROOT / "build" / "wheel" / SONAME
 
 
 def _library() -> Optional[Path]:
     named = os.environ.get("COFRE_LIBRARY")
-    path = Path(named) if named else ROOT / "build" / "wheel" / SONAME
+    path = Path(named) if named else BUILT
     return path if path.is_file() else None
+
+
+def _license(library: Optional[Path]) -> bytes:
+    """What is linked into the library is known only for this checkout's build."""
+    if library != BUILT:
+        return (ROOT / "LICENSE").read_bytes()
+    return subprocess.check_output(
+        [ROOT / "deploy/release/notices.sh", "--wheel", ROOT / "build"]
+    )
 
 
 def build_wheel(
@@ -46,6 +56,7 @@ def build_wheel(
         if library:
             shutil.copyfile(library, package / SONAME)
         info.mkdir()
+        (info / "LICENSE").write_bytes(_license(library))
         (info / "METADATA").write_text(
             f"Metadata-Version: 2.1\nName: cofre\nVersion: {version}\n"
             "Summary: Client for cofre and etcd clusters\nRequires-Python: >=3.9\n"

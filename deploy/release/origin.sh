@@ -2,7 +2,8 @@
 # Prints the Debian source package of a library or program:
 #   deploy/release/origin.sh FILE       "SOURCE VERSION", then the package's copyright file
 # deps.sh records the source of every file that it builds or downloads. All other files belong to a
-# package that is installed on this machine.
+# package that is installed on this machine. OWNERS may hold the output of `dpkg-query -S` for many
+# files, because each such search is slow.
 set -eu
 
 file=$(realpath "$1")
@@ -12,7 +13,8 @@ if [ -f "$noted" ]; then
     exit
 fi
 # dpkg lists busybox as /bin/busybox, although most systems have it in /usr/bin.
-owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}")
+owner=$(echo "${OWNERS:-}" | awk -v file="$file" '$NF == file || "/usr" $NF == file')
+[ -n "$owner" ] || owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}")
 package=${owner%%:*}
 case $package in
 *-cross) # a cross compiler's library: Built-Using names the real source package

@@ -26,6 +26,7 @@ trap 'rm -rf "$work"' EXIT
 BUILD=${HOST_BUILD:-$BUILD} "$here/deploy/release/manuals.sh" "$work/share"
 "$here/deploy/release/origin.sh" "$BUSYBOX" >"$work/busybox"
 busybox=$(sed -n '1s/.* //p' "$work/busybox")
+"$here/deploy/release/notices.sh" --programs "$BUILD" "$BUSYBOX" >"$work/copyright"
 
 service() { # ROOT PREFIX
     units=$1$2/lib
@@ -37,13 +38,7 @@ service() { # ROOT PREFIX
     cp "$here/deploy/systemd/tmpfiles.conf" "$units/tmpfiles.d/cofre.conf"
     mkdir -p "$1$2/share/doc/cofre"
     cp -R "$work/share/." "$1$2/share/"
-    {
-        cat "$here/LICENSE"
-        echo
-        echo "lib/cofre/busybox is a separate program: Debian's busybox" \
-            "$busybox, under these terms."
-        sed 1d "$work/busybox"
-    } >"$1$2/share/doc/cofre/copyright"
+    cp "$work/copyright" "$1$2/share/doc/cofre/copyright"
 }
 
 # Writes the files that both packages install.

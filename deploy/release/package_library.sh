@@ -20,18 +20,6 @@ umask 022
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Writes the copyright file, with the licences of the libraries that are linked in.
-copyright() { # LIBRARY...
-    cat "$here/LICENSE"
-    for name; do
-        file=$("${tools}gcc" -B"$BUILD/deps/lib" -print-file-name="lib$name.a")
-        "$here/deploy/release/origin.sh" "$file" >"$work/origin"
-        echo
-        echo "The library contains $(sed -n 1p "$work/origin"), under these terms."
-        sed 1d "$work/origin"
-    done
-}
-
 # Prints the oldest version of the C library that has all functions which this library calls.
 needs_libc() { # LIBRARY
     "${tools}objdump" -T "$1" | sed -n 's/.*GLIBC_\([0-9.]*\).*/\1/p' | sort -Vu |
@@ -112,7 +100,7 @@ python_wheel() {
     libc=$(needs_libc "$root/cofre/libcofre.so.0" | sed 's/\([0-9]*\)\.\([0-9]*\).*/\1_\2/')
     tag=py3-none-manylinux_${libc}_$machine
     mkdir "$info"
-    copyright nghttp2 protobuf-c uv_a z ssl >"$info/LICENSE"
+    "$here/deploy/release/notices.sh" --wheel "$BUILD" >"$info/LICENSE"
     cat >"$info/METADATA" <<METADATA
 Metadata-Version: 2.1
 Name: cofre
@@ -133,7 +121,7 @@ WHEEL
     echo "package: $to/cofre-$version-$tag.whl"
 }
 
-copyright nghttp2 protobuf-c uv_a z >"$work/copyright"
+"$here/deploy/release/notices.sh" --library "$BUILD" >"$work/copyright"
 shared
 development
 python_debian

@@ -24,6 +24,9 @@ rm -rf "$out/root" "$out/data"
 mkdir -p "$out/root" "$out/data/lib/cofre" "$out/data/lib/etcd" \
     "$out/data/top/etcd-data" "$out/data/top/backups" \
     "$out/data/top/witness"
+mkdir -p "$out/root/usr/share/doc/cofre"
+"$here/deploy/release/notices.sh" --programs "$BUILD" "$BUSYBOX" \
+    /usr/share/ca-certificates/mozilla >"$out/root/usr/share/doc/cofre/copyright"
 cd "$out/root"
 mkdir -p bin etc/ssl/certs tmp usr/bin usr/lib/ssl usr/local/bin var/lib
 chmod 1777 tmp

@@ -32,11 +32,7 @@ part() { # ARCH RELATION FILE
 
 for pair; do
     arch=${pair%%=*} build=${pair#*=}
-    # The first part of a map file lists each archive from which an object was linked.
-    awk '/^Discarded input sections/ { nextfile }
-        match($0, /^[^ (]*\.a\(/) { print substr($0, 1, RLENGTH - 1) }' \
-        "$build/cofre.map" "$build/cofrectl.map" | grep -v '/rel/[^/]*$' |
-        xargs realpath | LC_ALL=C sort -u >"$work/libraries"
+    deploy/release/linked.sh "$build" >"$work/libraries"
     while read -r library; do
         part "$arch" STATIC_LINK "$library"
     done <"$work/libraries"

@@ -4,7 +4,7 @@ Name: cofre
 Version: %{version}
 Release: 1
 Summary: Distributed key-value store compatible with etcd
-License: Apache-2.0 AND GPL-2.0-only
+License: Apache-2.0 AND GPL-2.0-only AND LGPL-2.1-or-later
 Requires: systemd
 AutoReqProv: no
 

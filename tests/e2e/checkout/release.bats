@@ -70,7 +70,7 @@ python3-cofre_${VERSION}_all.deb" "$(LC_ALL=C; echo * | sed 's/linux_[0-9_]*_/li
     while read -r library; do
         jq -e --arg name "$library" 'any(.packages[]; .name == $name)' \
             "$RELEASE/cofre-$VERSION.spdx.json"
-    done < <(sed -n 's/^The library contains \([^ ]*\) .*/\1/p' "$to"/*/cofre-*.dist-info/LICENSE)
+    done < <(sed -n 's/^This software contains \([^ ]*\) .*/\1/p' "$to"/*/cofre-*.dist-info/LICENSE)
 }
 
 # Each blob has the digest that names it, from the index down to the layers.
