@@ -2,8 +2,8 @@
 # make FEATURES="gateway console"  build with only these features from node/features; FEATURES= builds the minimal node
 # make SYSTEM_LIBS=1  link dynamically against the system libraries that pkg-config finds; see docs/guides/building.md
 # make deps    install or build missing dependencies (runs automatically when needed)
-# make package build Debian packages, a tarball and a Python wheel;  make install: install the binaries and the client library under PREFIX
-# make release build packages, tarballs and an image for amd64 and arm64, with checksums and a software bill of materials
+# make package build Debian packages, a tarball and a Python wheel;  make install: install the binaries and the client library under PREFIX;  make uninstall: remove them
+# make release build packages, tarballs and an image for amd64 and arm64, with checksums and a software bill of materials;  make publish REGISTRY=HOST/PATH: also push the image and the chart
 # make up      start three nodes in containers, or as local processes if Docker is not available;  make down: stop them
 # make test    run the main tests in a few minutes (CHANGED=1 tests only what has changed);  make proof: run every test;  see tests/README.md
 
@@ -36,12 +36,12 @@ SYSTEM := $(or $(filter-out 0,$(SYSTEM_LIBS)),$(wildcard $(SYSTEM_MK)))
 UP = BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) COFRE_FEATURES='$(FEATURES)' deploy/up.sh
 # `all`, unless `make up` builds in Docker.
 UP_GOAL := $(if $(filter up,$(MAKECMDGOALS)),$(shell $(UP) goal))
-NO_BUILD_GOALS := help layers server-parts clean up down clean-data
+NO_BUILD_GOALS := help layers server-parts clean up down clean-data uninstall
 ifneq ($(SYSTEM),)
 ifneq ($(wildcard $(BUILD)/deps/.stamp),)
 $(error $(BUILD) contains a static build: add BUILD=build/system, or delete that directory)
 endif
-ifneq ($(filter package release,$(MAKECMDGOALS)),)
+ifneq ($(filter package release publish,$(MAKECMDGOALS)),)
 $(error packages and releases require static binaries; with SYSTEM_LIBS, use make install DESTDIR=DIR)
 endif
 ifneq ($(filter-out $(NO_BUILD_GOALS),$(or $(MAKECMDGOALS),all) $(UP_GOAL)),)
@@ -123,7 +123,7 @@ FOLDER_client := client/lib
 $(foreach m,restore backup cli,$(eval FOLDER_$(m) := client/$(m)))
 
 # Warnings are errors only in test builds, because each compiler release adds new ones.
-export WERROR ?= $(if $(filter-out all libraries install package release up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
+export WERROR ?= $(if $(filter-out all libraries install package release publish up,$(MAKECMDGOALS)),$(if $(SYSTEM),,-Werror))
 WARN := -Wall -Wextra $(WERROR) -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual \
         -Wvla -Wformat=2 -Wimplicit-fallthrough -Wno-unused-parameter -Wno-missing-field-initializers
 # Search path of #include "raft/raft.h". With -I instead of -iquote, #include <err.h> would find base/err.h.
@@ -190,7 +190,7 @@ FIELDS := $(BUILD)/gen/proto/fields.h
 # closure(m): m and all modules that it may use, in any order, because archives are linked as a group
 closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 
-.PHONY: all libraries install package release deps up down clean-data clean help FORCE
+.PHONY: all libraries install uninstall package release publish deps up down clean-data clean help FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 all: $(BUILD)/cofre $(BUILD)/cofrectl
@@ -265,7 +265,7 @@ node_parts = $(BUILD)/$(1)/gen/features/$(2).o $(call archives,$(1),server $(ALL
 
 SONAME := libcofre.so.0
 MAP :=
-# The linker's map files list the linked objects of each library, for deploy/release/spdx.sh.
+# The linker's map files list the linked objects of each library, for deploy/release/linked.sh.
 $(BUILD)/cofre.debug $(BUILD)/cofrectl.debug: private MAP = -Wl,-Map=$(@:.debug=.map)
 # The versions of the machine's libraries, so that the binaries are relinked after an upgrade.
 $(BUILD)/linked: FORCE | $(DEPS_STAMP)
@@ -323,6 +323,10 @@ install: all $(LIBRARIES)
 	$(Q)BUILD=$(BUILD) $(if $(SYSTEM),KIT_SHELL=/bin/sh) deploy/release/install.sh "$(DESTDIR)" $(PREFIX)
 	$(Q)BUILD=$(or $(HOST_BUILD),$(BUILD)) deploy/release/manuals.sh $(BUILD)/share
 	$(Q)deploy/release/manuals_library.sh $(BUILD)/share/man/man3
+ifeq ($(SYSTEM),)
+	$(Q)install -d $(BUILD)/share/doc/cofre
+	$(Q)deploy/release/notices.sh --programs $(BUILD) $(or $(BUSYBOX),/bin/busybox) >$(BUILD)/share/doc/cofre/copyright
+endif
 	$(Q)install -d $(DESTDIR)$(PREFIX)/share && cp -R $(BUILD)/share/. $(DESTDIR)$(PREFIX)/share
 	$(Q)install -d $(DESTDIR)$(PREFIX)/include $(DESTDIR)$(LIBDIR)/pkgconfig
 	$(Q)install -m 644 client/include/*.h $(DESTDIR)$(PREFIX)/include
@@ -337,12 +341,17 @@ ifeq ($(DESTDIR)$(filter /usr /usr/local,$(PREFIX)),)
 	@printf '%s\n' "Installed under $(PREFIX). To use it, run:" '    export PATH="$(abspath $(PREFIX))/bin:$$PATH"' \
 	    '    export PKG_CONFIG_PATH="$(abspath $(LIBDIR))/pkgconfig"' '    export PYTHONPATH="$(abspath $(PYTHON_DIR))"'
 endif
+uninstall:
+	$(Q)deploy/release/uninstall.sh "$(DESTDIR)$(PREFIX)" "$(DESTDIR)$(LIBDIR)" "$(DESTDIR)$(PYTHON_DIR)"
 # For hosts without this checkout: Debian packages, an archive, and a wheel for Python.
 package: all libraries
 	@BUILD=$(BUILD) deploy/release/package.sh
 	@BUILD=$(BUILD) deploy/release/package_library.sh
 release:
 	@BUILD=$(BUILD) deploy/release/release.sh
+# Without REGISTRY the script prints its usage, so nothing is built first.
+publish: $(if $(REGISTRY),release)
+	@BUILD=$(BUILD) deploy/release/publish.sh "$(REGISTRY)"
 
 $(BUILD)/deps/lib/libllhttp.a: | $(DEPS_STAMP)
 	@test -f $@

@@ -93,6 +93,7 @@ declare -A SUBJECTS=(
     [containers/profiles]='compose.yml Dockerfile deploy'
     [containers/compose_tls]='compose.yml Dockerfile deploy'
     [hosts/package]='deploy'
+    [checkout/publish]='Makefile Dockerfile deploy/release helm'
     [chart/values]='helm'
     [chart/pods]='helm deploy'
     [console/pages]='node/features/console'

@@ -5,8 +5,8 @@
 #   tests/lib/peers.sh NAME...     prints a line for each program: its path, or an empty
 #                                  line if it is not available (the reason is on stderr)
 # Names: etcd etcd34 etcdctl etcdutl helm kubeconform kube-apiserver compose prometheus promtool
-# versitygw (an S3 server). COFRE_PEERS names the cache. Go verifies the modules with its
-# checksum database.
+# docker-registry versitygw (an S3 server). COFRE_PEERS names the cache. Go verifies the modules
+# with its checksum database.
 set -u
 
 cache=${COFRE_PEERS:-${XDG_CACHE_HOME:-$HOME/.cache}/cofre-peers}
@@ -119,6 +119,9 @@ for name; do
         ;;
     prometheus | promtool)
         find_or_build "$name" debian "$PROMETHEUS_VERSION" prometheus
+        ;;
+    docker-registry)
+        find_or_build docker-registry debian 2.8 docker-registry
         ;;
     kube-apiserver)
         find_or_build kube-apiserver k8s.io/kubernetes v1.34.4 k8s.io/kubernetes/cmd/kube-apiserver
