@@ -2,11 +2,10 @@
 {{- define "cofre.clientEnvironment" -}}
 {{- $ := index . 0 -}}
 {{- $client := $.Values.auth.client -}}
-{{- $ca := include "cofre.caFilename" $client -}}
 {{- if $client.secureTransport }}
-{{- if and $ca (include "cofre.hasSecret" $client) }}
+{{- with include "cofre.trustedFilename" $ }}
 - name: ETCDCTL_CACERT
-  value: /certificates/client/{{ $ca }}
+  value: /certificates/client/{{ . }}
 {{- else }}
 - name: ETCDCTL_INSECURE_SKIP_TLS_VERIFY
   value: "true"
@@ -54,6 +53,7 @@ serviceAccountName, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
+{{- $s3 := ternary (include "cofre.s3Environment" $) "" (eq .name "backup") -}}
 {{- $own := dict (printf "%s-client" (include "cofre.name" $)) "true" -}}
 {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .metricsPort) -}}
 metadata: {{- include "cofre.jobMetadata" (list $ .name $own (ternary $scrape dict (all .metricsPort $.Values.metrics.enabled))) | nindent 2 }}
@@ -68,18 +68,17 @@ spec:
   {{- with include "cofre.podSecurityContext" $ }}
   securityContext: {{- . | nindent 4 }}
   {{- end }}
-  {{- with $.Values.nodeSelector }}
-  nodeSelector: {{- toYaml . | nindent 4 }}
+  {{- range $key := list "dnsPolicy" "dnsConfig" "nodeSelector" "tolerations" }}
+  {{- with get $.Values $key }}
+  {{- dict $key . | toYaml | nindent 2 }}
   {{- end }}
-  {{- with $.Values.tolerations }}
-  tolerations: {{- toYaml . | nindent 4 }}
   {{- end }}
   containers:
     - name: {{ .name }}
       image: {{ include "cofre.image" $ }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: {{- toYaml .command | nindent 8 }}
-      {{- with include "cofre.clientEnvironment" (list $ (include "cofre.url" $)) }}
+      {{- with print (include "cofre.clientEnvironment" (list $ (include "cofre.url" $))) $s3 }}
       env: {{- . | trim | nindent 8 }}
       {{- end }}
       {{- with .envFrom }}
@@ -101,6 +100,9 @@ spec:
         {{- if $hasSecret }}
         - { name: client-certificates, mountPath: /certificates/client, readOnly: true }
         {{- end }}
+        {{- if $s3 }}
+        - { name: s3-ca, mountPath: /certificates/s3, readOnly: true }
+        {{- end }}
         {{- if .claim }}
         - { name: claim, mountPath: {{ .mountPath }} }
         {{- end }}
@@ -110,6 +112,9 @@ spec:
     {{- if $hasSecret }}
     - name: client-certificates
       secret: { secretName: {{ toYaml $.Values.auth.client.existingSecret }}, defaultMode: 0440 }
+    {{- end }}
+    {{- if $s3 }}
+    {{- include "cofre.s3Volume" $ | nindent 4 }}
     {{- end }}
     {{- if .claim }}
     - name: claim
@@ -133,14 +138,14 @@ spec:
       key: initial-cluster
 # For cofrectl in this pod, whose own file system is read-only.
 - { name: TMPDIR, value: /var/lib/cofre }
-{{- if not .Values.auth.peer.secureTransport }}
-# For "helm rollback" from a revision with TLS. cofre.checkPlaintext guards upgrades.
+{{- if and (not .Values.auth.peer.secureTransport) (include "cofre.allowsPlaintext" .) }}
 - name: ETCD_PEER_ALLOW_PLAINTEXT
   value: "true"
 {{- end }}
 {{- with .Values.witness }}
 - { name: ETCD_WITNESS, value: {{ toYaml . }} }
 {{- end }}
+{{- include "cofre.s3Environment" . }}
 {{- if $start.enabled }}
 {{ include "cofre.restoreEnvironment" . }}
 {{- end }}

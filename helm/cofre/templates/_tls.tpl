@@ -13,6 +13,16 @@ auth.client or auth.peer. */}}
 {{- .caFilename | default (ternary "ca.crt" "" .enableAuthentication) -}}
 {{- end -}}
 
+{{/* The file in the client Secret with which the chart's pods verify the nodes; empty if they do
+not. The chart cannot see whether the Secret has a CA, so pods that send a password default to the
+nodes' own certificate. */}}
+{{- define "cofre.trustedFilename" -}}
+{{- $client := .Values.auth.client -}}
+{{- if and (include "cofre.hasSecret" $client) (not $client.insecureSkipVerify) -}}
+{{- include "cofre.caFilename" $client | default (and .Values.auth.rbac.create $client.certFilename) | default "" -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Non-empty if health and metrics use a separate port, because the kubelet has no
 certificate, and Prometheus may not be able to reach the client port. */}}
 {{- define "cofre.hasMetricsPort" -}}
@@ -68,4 +78,21 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 {{- if eq .Values.auth.token.type "jwt" }}
 token {{ .Values.auth.token.privateKey.existingSecret }}
 {{- end }}
+{{- end -}}
+
+{{/* Empty unless the S3 endpoint has a private CA. */}}
+{{- define "cofre.s3Environment" -}}
+{{- if (.Values.s3).caSecret }}
+- name: AWS_CA_BUNDLE
+  value: /certificates/s3/ca.crt
+{{- end }}
+{{- end -}}
+
+{{/* Contains only the CA certificate, because the Secret may also hold the S3 server's key. */}}
+{{- define "cofre.s3Volume" -}}
+- name: s3-ca
+  secret:
+    secretName: {{ toYaml .Values.s3.caSecret }}
+    defaultMode: 0444
+    items: [{ key: {{ toYaml .Values.s3.caFilename }}, path: ca.crt }]
 {{- end -}}

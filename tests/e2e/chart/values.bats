@@ -81,7 +81,7 @@ synonyms() {
         *.size) setting='=9Gi' ;;
         *.interval | *.scrapeTimeout) setting='=9s' ;;
         *Labels) setting=.a=b ;;
-        *.relabelings | imagePullSecrets) setting='[0].name=b' ;;
+        *[rR]elabelings | imagePullSecrets) setting='[0].name=b' ;;
         *.keep | *.port | replicas) setting='=5' ;;
         *) setting='=word' ;;
         esac
@@ -211,6 +211,16 @@ teardown() {
     has "$(render --dry-run=server --set auth.peer.allowPlaintext=true)" ETCD_PEER_ALLOW_PLAINTEXT
     run -0 render --dry-run=server --set "$tls"
     run ! grep PLAINTEXT <<<"$output"
+}
+
+@test "without lookup, only auth.peer.allowPlaintext lets the nodes turn TLS off" {
+    run -0 render
+    run ! grep PLAINTEXT <<<"$output"
+    has "$(render --set auth.peer.allowPlaintext=true)" ETCD_PEER_ALLOW_PLAINTEXT
+    # Helm can roll back to a first revision without TLS.
+    cd "$BATS_TEST_TMPDIR"
+    api_objects_start
+    has "$(render --dry-run=server)" ETCD_PEER_ALLOW_PLAINTEXT
 }
 
 # The API server adds these defaults inside lists and structures that are compared as a whole, and
