@@ -52,13 +52,15 @@ static void survey_set_report(struct survey_peer *p, Pbf__Report *report)
 static void survey_send(struct survey_peer *p, enum survey_program probe);
 
 /* Older versions do not report it, and need more memory for the events of a
- * write. They rely on the admitting member to keep writes small. */
+ * write. They rely on the admitting member to keep writes small, except those
+ * too old to report their voters, which accept any write, as etcd does. */
 static uint64_t survey_entry_memory_of(const struct node *n,
                                        const Pbf__Report *r)
 {
     uint64_t eighth = (uint64_t)n->unread.max,
              set = n->config->max_write_work_bytes;
     return r->entry_memory_bytes ? r->entry_memory_bytes
+           : r->voter_count == 0 ? 0
            : set > eighth        ? set
                                  : eighth;
 }

@@ -108,7 +108,7 @@ backups_have() { # COFRECTL KEY
 @test "an upgraded member accepts a large deletion next to an old one" {
     PROGRAM=$folder/cofre start_cluster 2
     seq -f 'key-%0360g=' 64000 >"$DIR/keys.env"
-    ctl --command-timeout 120s import "$DIR/keys.env" large/
+    ctl --command-timeout 120s import "$DIR/keys.env" --to large/ >/dev/null
     printf '#!/bin/sh\nulimit -d 262144\nexec "%s" "$@"\n' "$COFRE" >"$DIR/small"
     chmod +x "$DIR/small"
     node_stop 1
