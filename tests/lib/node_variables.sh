@@ -14,3 +14,5 @@ cat <<'TEXT'
 TEXT
 "$COFRE" --help | sed -n 's/^  --\([^ ]*\).*/\1/p' | grep -vxE "$omitted" | tr a-z- A-Z_ |
     sed 's/^/ETCD_/' | LC_ALL=C sort -u
+# cofre-start reads these.
+printf '%s\n' ALLOW_NONE_AUTHENTICATION COFRE_ALLOW_EVEN_HOSTS ETCD_ROOT_PASSWORD ETCD_ROOT_PASSWORD_FILE
