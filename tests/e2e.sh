@@ -93,6 +93,7 @@ declare -A SUBJECTS=(
     [containers/profiles]='compose.yml Dockerfile deploy'
     [containers/compose_tls]='compose.yml Dockerfile deploy'
     [hosts/package]='deploy'
+    [hosts/production]='deploy client/cli/init* docs/guides/production.md'
     [checkout/publish]='Makefile Dockerfile deploy/release helm'
     [chart/values]='helm'
     [chart/pods]='helm deploy'

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <limits.h>
+#include <production/files.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -13,7 +14,7 @@
 #include "backup.h"
 #include "base/address.h"
 #include "base/text.h"
-#include "production/files.h"
+
 #include "replica/replica.h"
 
 #define LOCAL_BACKUPS "/var/lib/cofre/backups"

@@ -66,6 +66,9 @@ auth:
     # The root password in plain text. Use it only for testing, because it can
     # be read from the release. Otherwise, use `existingSecret`.
     rootPassword: ""
+    # A Secret with a `users.yaml` that is applied when authentication is first
+    # enabled. It must give root `password-env: ETCDCTL_PASSWORD`.
+    usersSecret: ""
   token:
     # The type of authentication token: `simple` (random) or `jwt` (signed).
     type: simple
@@ -103,6 +106,9 @@ auth:
     secureTransport: false
     # Allows an upgrade that turns off TLS between nodes.
     allowPlaintext: false
+    # Comma-separated host names. A peer's certificate must contain one of them,
+    # which excludes other certificates from the same CA.
+    allowedHostname: ""
     # Like `auth.client.useAutoTLS`, for peer traffic.
     useAutoTLS: false
     # Like `auth.client.existingSecret`, for peer traffic. It can be the same

@@ -10,9 +10,9 @@ boot_docker() { # NUMBER
     # shellcheck disable=SC2016 # the inner shell expands them
     nsenter --net="/run/netns/$TAG-$1" unshare --mount --pid --fork --mount-proc sh -ec '
         mount -t overlay etc /etc -o "lowerdir=/etc,upperdir=$0/changes,workdir=$0/work"
-        for private in /var/lib /run /root; do mount -t tmpfs private "$private"; done
-        mkdir -p /root/.docker/cli-plugins
-        ln -s "$DIR/compose" /root/.docker/cli-plugins/docker-compose
+        for private in /var/lib /run /usr/local/lib; do mount -t tmpfs private "$private"; done
+        mkdir -p /usr/local/lib/docker/cli-plugins
+        ln -s "$DIR/compose" /usr/local/lib/docker/cli-plugins/docker-compose
         rm -rf /etc/docker /etc/cofre
         dockerd --bridge=none --iptables=false --storage-driver=vfs --exec-opt native.cgroupdriver=cgroupfs \
             --cgroup-parent="/$1" &

@@ -23,6 +23,7 @@ auth:
     existingSecret: ""
     existingSecretPasswordKey: etcd-root-password
     rootPassword: ""
+    usersSecret: ""
   token:
     type: simple
     signMethod: RS256
@@ -41,6 +42,7 @@ auth:
   peer:
     secureTransport: false
     allowPlaintext: false
+    allowedHostname: ""
     useAutoTLS: false
     existingSecret: ""
     enableAuthentication: false

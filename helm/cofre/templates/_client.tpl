@@ -153,6 +153,10 @@ spec:
 - name: COFRE_USERS
   value: "on"
 {{- end }}
+{{- if .Values.auth.rbac.usersSecret }}
+{{- if not .Values.auth.rbac.create }}{{ fail "auth.rbac.usersSecret requires auth.rbac.create=true" }}{{ end }}
+- { name: ETCD_AUTH_FILE, value: /certificates/users/users.yaml }
+{{- end }}
 {{- /* For etcdctl in a pod, and for nodes that repair their cluster. */}}
 {{- $own := printf "https://$(POD_NAME).%s:2379" (include "cofre.domain" .) }}
 {{- with include "cofre.clientEnvironment" (list . (ternary $own "" .Values.auth.client.secureTransport)) }}{{ . | trim | nindent 0 }}{{ end }}

@@ -57,6 +57,12 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 {{- else if $peer.secureTransport }}
 - --peer-auto-tls
 {{- end }}
+{{- with $peer.allowedHostname }}
+{{- if not (and (include "cofre.hasSecret" $peer) (include "cofre.caFilename" $peer)) }}
+{{- fail "auth.peer.allowedHostname requires secureTransport, existingSecret and enableAuthentication under auth.peer" }}
+{{- end }}
+- {{ printf "--peer-cert-allowed-hostname=%s" . | toYaml }}
+{{- end }}
 {{- end -}}
 
 {{- define "cofre.tokenFlag" -}}
@@ -77,6 +83,9 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 {{- end }}
 {{- if eq .Values.auth.token.type "jwt" }}
 token {{ .Values.auth.token.privateKey.existingSecret }}
+{{- end }}
+{{- with .Values.auth.rbac.usersSecret }}
+users {{ . }}
 {{- end }}
 {{- end -}}
 

@@ -14,7 +14,7 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
-# The pods enable authentication as soon as the cluster is available. This Job makes Helm wait for
+# The pods enable authentication before they serve clients. This Job makes Helm wait for
 # that, and fail if root has a different password.
 apiVersion: batch/v1
 kind: Job

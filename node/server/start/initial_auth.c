@@ -64,12 +64,13 @@ static int initial_auth_read_settings(struct node_initial_auth *s,
     int err = 0;
     if (c->auth_file[0]) {
         err = initial_auth_read_file(s, why);
-    } else if (password && password[0]) {
+    } else if (password && strcspn(password, "\r\n")) {
         err = authfile_parse(&s->arena, slice_str("users: {root: {}}"),
                              &s->file, why);
         s->file.users->name.line = 0;
         s->file.users->login = AUTHFILE_PASSWORD;
-        s->file.users->secret = arena_strdup(&s->arena, password);
+        /* Secrets often end with a line break, which Bitnami's image ignores too. */
+s->file.users->secret = arena_printf(&s->arena, "%.*s", (int)strcspn(password, "\r\n"), password);
     }
     /* The log must not contain passwords. */
     for (size_t i = 0; err == 0 && i < s->file.user_count; i++) {

@@ -147,6 +147,16 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
             all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)'
 }
 
+@test "allowed peer names and a file of users take effect, or fail" {
+    has "$(tls peer existingSecret=s enableAuthentication=true allowedHostname=n)" "- --peer-cert-allowed-hostname=n"
+    run ! tls peer existingSecret=s allowedHostname=n
+    has "$output" "allowedHostname requires"
+    run -0 objects --set auth.rbac.create=true,auth.rbac.existingSecret=root,auth.rbac.usersSecret=users
+    has "$output" '"/certificates/users/users.yaml"'
+    has "$output" '"/certificates/users"'
+    has "$(objects --set auth.rbac.usersSecret=users 2>&1)" "usersSecret requires"
+}
+
 @test "TLS: the kubelet's probes work without a certificate" {
     local all
     all=$(tls client existingSecret=web enableAuthentication=true)

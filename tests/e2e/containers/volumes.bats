@@ -107,3 +107,13 @@ ctl() {
         "$COFRE_IMAGE" /opt/bitnami/etcd/bin/etcd
     wait_for 15 has_lines 1 from-the-file ctl member list
 }
+
+@test "a data directory keeps the owner that an operator has given it" {
+    local flags=(-v "$NAME-v:/data" -e ETCD_DATA_DIR=/data)
+    node "${flags[@]}"
+    ctl put /kept 1
+    docker exec "$NAME" busybox chown 998:998 /data
+    node "${flags[@]}"
+    is 1 "$(ctl get /kept --print-value-only)"
+    is 998:998 "$(docker exec "$NAME" stat -c %u:%g /data)"
+}

@@ -135,7 +135,7 @@ run_container() { # SETTING...
 
 @test "ETCD_ROOT_PASSWORD works on any port, and is needed only once" {
     cluster_init 1
-    run_container ETCD_ROOT_PASSWORD=r00t
+    ETCD_ROOT_PASSWORD=$'r00t\r\n' run_container
     wait_for 30 node_healthy 1
     is_closed
     node_stop 1

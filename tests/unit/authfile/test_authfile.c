@@ -1,9 +1,9 @@
 /* The errors of the parser, and random files against the real state machine. */
+#include "../test.h"
 #include "authfile/authfile.h"
 #include "base/err.h"
 #include "base/rng.h"
 #include "proto/proto.h"
-#include "../test.h"
 
 static struct arena arena;
 

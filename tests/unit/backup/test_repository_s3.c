@@ -516,7 +516,7 @@ static void where_buckets_are(void **state)
 static void forbidden_path_style(void **state)
 {
     static const struct reply forbidden[] = {
-        {403, "<Error><Code>SecondLevelDomainForbidden</Code></Error>"}, {0}};
+        {403, "<Error><Code>VirtualHostDomainRequired</Code></Error>"}, {0}};
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     void *store;
     setenv("AWS_ENDPOINT_URL", "https://s3.example.com", 1);
