@@ -28,7 +28,9 @@ struct node_health {
 /* ---- listeners/ ---- */
 
 struct node_certificates {
-    bool shares_ca; /* The peer port trusts a CA of the clients. */
+    bool is_optional; /* The peer port also accepts plaintext, during a switch.
+                       */
+    bool shares_ca;   /* The peer port trusts a CA of the clients. */
     /* NULL: no certificate is configured */
     struct tls *client;
     struct tls *peer;   /* the peer listeners use this context */

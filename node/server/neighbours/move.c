@@ -253,13 +253,16 @@ static void move_check_urls(struct node *n)
 /* ---- peers without TLS ---- */
 
 /* Until every member is known by an https:// URL, some may still connect
- * without TLS. */
+ * without TLS. The URL of a member that has never started may be a typo. */
 static void move_set_plain(struct node *n)
 {
     bool is_plain = false;
     for (uint32_t i = 0; i < n->members.count; i++) {
-        is_plain |= move_is_plain(&n->members.list[i]);
+        const struct member *m = &n->members.list[i];
+        is_plain |=
+            m->name[0] && move_is_plain(m) && !n->config->member_cert_auth;
     }
+    n->certificates.is_optional = is_plain;
     const struct url_list *urls = &n->config->listen_peer_urls;
     for (uint32_t i = 0; i < urls->count; i++) {
         if (strncmp(urls->urls[i], "http:", 5) == 0) {

@@ -166,13 +166,15 @@ bool conn_common_name(const struct conn *c, struct buf *ret_name)
     }
     const struct tls_rules *r =
         SSL_CTX_get_ex_data(SSL_get_SSL_CTX(c->ops_ctx), rules_index);
-    if (tls_verify_is_for_servers(cert) &&
+    size_t start = ret_name->size;
+    tls_common_name(cert, ret_name);
+    /* A proxy presents a certificate without a common name to be nobody. */
+    if (ret_name->size > start && tls_verify_is_for_servers(cert) &&
         (tls_verify_has_one_of(cert, r->member_names, tls_has_name) ||
          tls_verify_has_one_of(cert, r->member_common_names,
                                tls_verify_has_common_name))) {
+        ret_name->size = start;
         buf_append_str(ret_name, "root");
-    } else {
-        tls_common_name(cert, ret_name);
     }
     return true;
 }

@@ -96,3 +96,19 @@ is_peer() { # CERTIFICATE
     wait_for 30 node_dead 1
     grep "requires --peer-cert-allowed-hostname" "$DIR/1.log"
 }
+
+@test "a member's certificate without a common name is anonymous" {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout proxy.key -out proxy.pem \
+        -CA ca.pem -CAkey ca.key -subj /O=proxy -addext subjectAltName=DNS:node
+    start 1 --auth-file users.yaml --member-cert-auth --peer-cert-allowed-hostname node
+    is_peer proxy
+    run ! as proxy get x
+}
+
+@test "adding a member with http:// by mistake does not open the peer port" {
+    start 1
+    as ann member add typo --learner --peer-urls "http://127.0.0.1:$(<"$DIR/2.peer")"
+    node_stop 1
+    start 1
+    run ! curl -sf --retry 2 --retry-all-errors "http://127.0.0.1:$(<"$DIR/1.peer")/members"
+}
