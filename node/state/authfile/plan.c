@@ -1,8 +1,7 @@
 /*
  * Compares a cluster with a file. etcd's API changes one thing per request, so
- * the order matters: roles are complete before users get them, and access is
- * granted before other access is revoked, which lets clients keep working while
- * a permission is replaced.
+ * the order matters: all grants precede the revocations, which lets clients
+ * keep working while their access moves to another permission or role.
  */
 #include <stdlib.h>
 
@@ -11,6 +10,7 @@
 struct planner {
     struct arena *arena;
     struct authfile_step **next;
+    struct planner *revocations; /* These steps follow all grants. */
 };
 
 /* Appends a step, and returns its empty request. */
@@ -99,17 +99,18 @@ static void authfile_plan_role(struct planner *p,
         const struct authfile_permission *wanted = &role->permissions[i];
         const struct authfile_permission *held =
             authfile_find_range(old, wanted);
+        bool narrows = held && (held->access & ~wanted->access);
         /* A grant replaces only the first permission with its key. */
-        if (held && held->shares_key && (held->access & ~wanted->access)) {
-            authfile_plan_revoke(p, name, held);
+        if (narrows && held->shares_key) {
+            authfile_plan_revoke(p->revocations, name, held);
         }
         if (held == NULL || held->access != wanted->access) {
-            authfile_plan_grant(p, name, wanted);
+            authfile_plan_grant(narrows ? p->revocations : p, name, wanted);
         }
     }
     for (size_t i = 0; old && i < old->permission_count; i++) {
         if (!authfile_find_range(role, &old->permissions[i])) {
-            authfile_plan_revoke(p, name, &old->permissions[i]);
+            authfile_plan_revoke(p->revocations, name, &old->permissions[i]);
         }
     }
 }
@@ -179,7 +180,7 @@ static void authfile_plan_user_roles(struct planner *p,
         char *role = old->roles[i].text;
         if (!AUTHFILE_FIND(u->roles, u->role_count, role)) {
             Pb__AuthUserRevokeRoleRequest *r = authfile_add_step(
-                p, ENTRY_AUTH_USER_REVOKE_ROLE,
+                p->revocations, ENTRY_AUTH_USER_REVOKE_ROLE,
                 &pb__auth_user_revoke_role_request__descriptor,
                 arena_printf(a, "revoke role %s from user",
                              authfile_quote(a, slice_str(role))),
@@ -259,8 +260,9 @@ int authfile_plan(struct arena *a, const struct authfile *now,
                   struct authfile_step **ret_first, struct buf *why)
 {
     const struct authfile *f = goal->file;
-    struct authfile_step *last = NULL;
-    struct planner p = {a, ret_first}, at_end = {a, &last};
+    struct authfile_step *revoked = NULL, *last = NULL;
+    struct planner revocations = {a, &revoked}, at_end = {a, &last};
+    struct planner p = {a, ret_first, &revocations};
     int err = authfile_check_goal(now, goal, why);
     if (err) {
         return err;
@@ -282,8 +284,9 @@ int authfile_plan(struct arena *a, const struct authfile *now,
         authfile_plan_user_roles(&p, old, u);
     }
     if (goal->prunes) {
-        authfile_plan_prune(&p, now, f);
+        authfile_plan_prune(&revocations, now, f);
     }
-    *p.next = last;
+    *revocations.next = last;
+    *p.next = revoked;
     return 0;
 }

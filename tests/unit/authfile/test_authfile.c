@@ -160,6 +160,25 @@ static void any_state_becomes_any_file(void **state)
     auth_free(auth);
 }
 
+static void access_survives_a_move_to_another_role(void **state)
+{
+    struct authfile now =
+        parse("users: {u: {roles: [a]}}\nroles: {a: [{access: read, key: k}]}");
+    struct authfile file = parse("users: {u: {roles: [b]}}\nroles: {a: [], b: "
+                                 "[{access: read, key: k}]}");
+    static const uint32_t kinds[] = {
+        ENTRY_AUTH_ROLE_ADD, ENTRY_AUTH_ROLE_GRANT_PERMISSION,
+        ENTRY_AUTH_USER_GRANT_ROLE, ENTRY_AUTH_ROLE_REVOKE_PERMISSION};
+    struct authfile_step *s;
+    assert_int_equal(authfile_plan(&arena, &now,
+                                   &(struct authfile_goal){&file, false, ""},
+                                   &s, NULL),
+                     0);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++, s = s->next) {
+        assert_int_equal(s->kind, kinds[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +186,7 @@ int main(void)
         cmocka_unit_test(a_file_from_windows_is_the_same),
         cmocka_unit_test(memory_grows_with_the_file),
         cmocka_unit_test(any_state_becomes_any_file),
+        cmocka_unit_test(access_survives_a_move_to_another_role),
     };
     arena_init(&arena);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
