@@ -9,18 +9,6 @@ bitnami_is_yes() { # VALUE
     esac
 }
 
-# Bitnami's scripts restore snapshots, so an empty cluster would pass for the restored one.
-bitnami_check_data() { # DATA_DIR
-    [ ! -e "$1/member" ] && [ "${ETCD_INITIAL_CLUSTER_STATE:-}" != existing ] || return 0
-    remedy="remove it, and to restore a snapshot, run cofre-start with COFRE_RESTORE=FILE"
-    ! bitnami_is_yes "${ETCD_START_FROM_SNAPSHOT:-}" ||
-        refuse "ETCD_START_FROM_SNAPSHOT is not supported: $remedy"
-    if bitnami_is_yes "${ETCD_DISASTER_RECOVERY:-}" &&
-        ls "${ETCD_SNAPSHOTS_DIR:-/snapshots}"/db-* >/dev/null 2>&1; then
-        refuse "this node has no data, and ETCD_DISASTER_RECOVERY is not supported: $remedy"
-    fi
-}
-
 for setting in ALLOW_NONE_AUTHENTICATION ETCD_ROOT_PASSWORD ETCD_START_FROM_SNAPSHOT \
     ETCD_DISASTER_RECOVERY ETCD_SNAPSHOTS_DIR ETCD_NAME ETCD_LISTEN_CLIENT_URLS \
     ETCD_ADVERTISE_CLIENT_URLS ETCD_LISTEN_PEER_URLS ETCD_INITIAL_ADVERTISE_PEER_URLS \
@@ -39,3 +27,9 @@ if [ -n "${ETCD_ROOT_PASSWORD:-}" ] || ! bitnami_is_yes "${ALLOW_NONE_AUTHENTICA
 fi
 # --auth-file may refer to the variable. Otherwise the node would report it as unrecognized.
 [ -n "${ETCD_AUTH_FILE:-}" ] || unset ETCD_ROOT_PASSWORD
+# Only the node knows whether it has data.
+if bitnami_is_yes "${ETCD_START_FROM_SNAPSHOT:-}"; then
+    export COFRE_UNSUPPORTED_RESTORE=ETCD_START_FROM_SNAPSHOT
+elif bitnami_is_yes "${ETCD_DISASTER_RECOVERY:-}" && ls "${ETCD_SNAPSHOTS_DIR:-/snapshots}"/db-* >/dev/null 2>&1; then
+    export COFRE_UNSUPPORTED_RESTORE=ETCD_DISASTER_RECOVERY
+fi

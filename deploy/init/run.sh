@@ -42,10 +42,4 @@ if [ -z "${ETCD_LISTEN_CLIENT_URLS:-}${ETCD_CONFIG_FILE:-}" ]; then
     export ETCD_LISTEN_CLIENT_URLS="$clients://0.0.0.0:2379" \
         ETCD_ADVERTISE_CLIENT_URLS="${ETCD_ADVERTISE_CLIENT_URLS:-$clients://localhost:2379}"
 fi
-if [ -z "${ETCD_CONFIG_FILE:-}" ]; then
-    data=${ETCD_DATA_DIR:-$folder}
-    bitnami_check_data "$data"
-    [ -e "$data/member" ] || [ -z "${COFRE_RESTORE:-}" ] ||
-        refuse "COFRE_RESTORE requires the command cofre-start"
-fi
 exec cofre "$@"

@@ -83,7 +83,6 @@ esac
 rm -f "$data/left" "$data/leaving"
 check_settings
 [ -e "$data/member" ] || check_count
-[ -n "${COFRE_RESTORE:-}" ] || bitnami_check_data "$data"
 if [ -e "$data/restored" ]; then
     [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"
     rm "$data/restored"

@@ -173,10 +173,9 @@ YAML
     mkdir "$DATA"/{data,conf}
     chown 1000 "$DATA/data"
     echo "data-dir: /data" >"$DATA/conf/etcd.yml"
-    start --cap-drop DAC_OVERRIDE -v "$DATA/data:/data" -v "$DATA/conf:/conf" -e COFRE_RESTORE=/none \
+    start --cap-drop DAC_OVERRIDE -v "$DATA/data:/data" -v "$DATA/conf:/conf" \
         "$COFRE_IMAGE" etcd --config-file /conf/etcd.yml
     has "$(node_user)" "Uid: 10001 "
-    has "$(docker logs "$NAME" 2>&1)" "starting without restoring the backup in COFRE_RESTORE"
     again
     chown -R 1001 "$DATA/data"
     chmod 700 "$DATA/data"

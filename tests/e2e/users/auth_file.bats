@@ -156,3 +156,16 @@ run_container() { # SETTING...
         grep -E "\"(error|fatal)\".*${setting%_FILE}" "$DIR/1.log"
     done
 }
+
+@test "a configuration file does not hide a request for a restore, which a node with data ignores" {
+    cluster_init 1
+    printf '%s\n' "data-dir: $DIR/1.data" "listen-peer-urls: $(peer_url 1)" "listen-client-urls: $(node_url 1)" >config.yaml
+    run_container ETCD_CONFIG_FILE=config.yaml ETCD_START_FROM_SNAPSHOT=yes
+    wait_for 30 node_dead 1
+    grep "cannot restore the backup" "$DIR/1.log"
+    [ ! -e "$DIR/1.data/member" ]
+    cluster_start
+    node_stop 1
+    run_container ETCD_CONFIG_FILE=config.yaml ETCD_START_FROM_SNAPSHOT=yes
+    wait_for 30 node_healthy 1
+}
