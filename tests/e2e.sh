@@ -82,7 +82,7 @@ export DPKG_DEB_COMPRESSOR_LEVEL=0
 LONGEST=(checkout/{systems,release} compatibility/{mixed,upgrade,upgrade_history}
     containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
     cofrectl/compare
-    console/{pages,status} hosts/operations witness/faults chart/{values,pods} takeover/basic
+    console/{pages,status} hosts/{operations,production} witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
 
 # Slow files about packaging and presentation, with the paths that they test. Tests of data

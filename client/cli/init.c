@@ -95,11 +95,15 @@ static const char *init_join_hosts(struct arena *a, const struct init_hosts *h,
 }
 
 /* Also gives the removed hosts the spelling that their directories have. */
-static void init_subtract_hosts(struct init_hosts *h,
+static void init_subtract_hosts(const struct init *c, struct init_hosts *h,
                                 struct init_hosts *removed)
 {
     for (size_t i = 0; i < removed->count; i++) {
         size_t at = init_find_host(h, removed->list[i]);
+        if (at == h->count &&
+            init_has(c, INIT_OPERATOR "/issued", removed->list[i])) {
+            continue; /* The command is being repeated. */
+        }
         if (at == h->count) {
             cli_exit(CLI_EXIT_BAD_ARGS, "%s is not a host of this cluster",
                      removed->list[i]);
@@ -108,18 +112,6 @@ static void init_subtract_hosts(struct init_hosts *h,
         h->count--;
         memmove(h->list + at, h->list + at + 1,
                 (h->count - at) * sizeof *h->list);
-    }
-}
-
-static void init_retire_host(const struct init *c, const char *host)
-{
-    char *to =
-        arena_strdup(c->arena, init_path(c, INIT_OPERATOR, "removed-XXXXXX"));
-    init_revoke(c, host);
-    if (init_has(c, host, "") &&
-        (!mkdtemp(to) || rename(init_path(c, host, ""), to) != 0)) {
-        cli_exit(CLI_EXIT_IO, "cannot move the directory of %s: %s", host,
-                 strerror(errno));
     }
 }
 
@@ -146,6 +138,10 @@ static void init_create_missing(const struct init *c)
             c, INIT_OPERATOR, "users.yaml",
             slice_str("users:\n  root:\n    password-file: root.password\n"));
     }
+    if (!init_has(c, INIT_OPERATOR, "id")) {
+        init_printf(c, INIT_OPERATOR, "id", "%s\n",
+                    cli_random_password(c->arena));
+    }
     if (!init_has(c, INIT_OPERATOR, "backup.pub")) {
         init_printf(c, INIT_OPERATOR, "backup.pub", "%s\n",
                     backup_generate_key(
@@ -170,6 +166,12 @@ static void init_read_users(const struct init *c, struct buf *out)
     }
     for (size_t i = 0; i < file.user_count; i++) {
         struct authfile_user *u = &file.users[i];
+        if (u->login == AUTHFILE_UNCHANGED) {
+            cli_exit(CLI_EXIT_INVALID_INPUT,
+                     "%s: line %zu: a new cluster needs a password setting for "
+                     "every user",
+                     path, u->name.line);
+        }
         if (u->login == AUTHFILE_PASSWORD) {
             u->login = AUTHFILE_HASH;
             u->secret = init_hash(c->arena, u->secret);
@@ -226,8 +228,7 @@ static void init_write_host(const struct init *c, const char *host,
 {
     static const char *const copies[] = {"trusted.pem", CLI_CERT_CRL,
                                          "backup.pub"};
-    init_make_directory(arena_printf(c->arena, "%s/%s", c->root, host));
-    init_issue(c, host);
+    init_printf(c, host, "id", "%s %s\n", init_read_text(c, "id"), host);
     for (size_t i = 0; i < sizeof copies / sizeof *copies; i++) {
         init_write(c, host, copies[i], init_read(c, INIT_OPERATOR, copies[i]));
     }
@@ -283,7 +284,7 @@ static void init_run(struct cli *x, int argc, char **argv)
     init_add_hosts(c.arena, &hosts, init_read_text(&c, "hosts"));
     bool is_new = hosts.count == 0;
     init_add_hosts(c.arena, &removed, pflag_text(&x->flags, "remove"));
-    init_subtract_hosts(&hosts, &removed);
+    init_subtract_hosts(&c, &hosts, &removed);
     for (int i = 0; i < argc; i++) {
         init_add_hosts(c.arena, &hosts, argv[i]);
     }
@@ -303,9 +304,16 @@ static void init_run(struct cli *x, int argc, char **argv)
         init_printf(&c, INIT_OPERATOR, "backup-to", "%s\n", backups);
     }
     for (size_t i = 0; i < removed.count; i++) {
-        init_retire_host(&c, removed.list[i]);
+        init_revoke(&c, removed.list[i]);
+        init_retire(&c, arena_printf(c.arena, "%s/%s", root, removed.list[i]));
     }
+    /* This may revoke certificates, so it precedes the copies of the list. */
     init_issue(&c, INIT_OPERATOR);
+    for (size_t i = 0; i < hosts.count; i++) {
+        init_make_directory(
+            arena_printf(c.arena, "%s/%s", root, hosts.list[i]));
+        init_issue(&c, hosts.list[i]);
+    }
     for (size_t i = 0; i < hosts.count; i++) {
         init_write_host(&c, hosts.list[i], buf_slice(&users));
         init_write_settings(&c, &hosts, i);

@@ -26,6 +26,8 @@ const char *init_path(const struct init *c, const char *owner,
                       const char *name);
 bool init_has(const struct init *c, const char *owner, const char *name);
 void init_make_directory(const char *path);
+/* Moves a file or directory, if it exists, into the operator's directory. */
+void init_retire(const struct init *c, const char *path);
 /* The text is in the arena. */
 struct slice init_read(const struct init *c, const char *owner,
                        const char *name);
@@ -42,7 +44,7 @@ void init_printf(const struct init *c, const char *owner, const char *name,
 void init_open_ca(struct init *c, const char *rotation_step);
 /* Creates or renews the certificate of a host, or root's for INIT_OPERATOR. */
 void init_issue(const struct init *c, const char *owner);
-/* Revokes every certificate that a host has ever had. */
-void init_revoke(const struct init *c, const char *host);
+/* Revokes every certificate that a host or the operator has ever had. */
+void init_revoke(const struct init *c, const char *owner);
 
 #endif

@@ -5,12 +5,14 @@
  *   ca.state             the number of rotation steps taken so far
  *   ca.pem, ca.key       links to the CA that signs, for the cert commands
  *   trusted.pem          the CAs that nodes and clients must trust
- *   issued/HOST          all certificates that the host has had
+ *   issued/OWNER         all certificates that a host or the operator has had
+ *   retired-XXXXXX/      a key or a host's directory that is no longer used
  */
 #include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/err.h"
 #include "base/text.h"
 #include "init.h"
 
@@ -141,29 +143,43 @@ void init_open_ca(struct init *c, const char *rotation_step)
 
 /* ---- hosts and root ---- */
 
-static bool init_is_current(const struct init *c, const char *cert_path,
-                            const char *key_path)
+/* A certificate is public, so a leaked key would work again with a renewed one.
+ * A revocation and a new CA therefore retire the key. */
+static bool init_needs_certificate(const struct init *c, const char *owner,
+                                   const char *cert_path, const char *key_path)
 {
     struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
     struct pki_pair *p = NULL;
-    bool is_current = pki_read_both(cert_path, key_path, &p, &why) == 0 &&
-                      pki_is_signed_by(p, c->ca) &&
-                      pki_seconds_left(p) > RENEW_WITHIN_S;
+    bool is_revoked = false,
+         is_readable = pki_read_both(cert_path, key_path, &p, &why) == 0;
+    if (is_readable && pki_is_revoked(init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
+                                      p, &is_revoked, &why) != 0) {
+        cli_cert_fail(ERR_INVALID, &why);
+    }
+    if (is_revoked) {
+        init_revoke(c, owner);
+    }
+    bool keeps_key = is_readable && !is_revoked && pki_is_signed_by(p, c->ca);
+    if (!keeps_key) {
+        init_retire(c, key_path);
+    }
+    bool is_due = !keeps_key || pki_seconds_left(p) < RENEW_WITHIN_S;
     pki_free(p);
     buf_release(&why);
-    return is_current;
+    return is_due;
 }
 
-static const char *init_issued_name(const struct init *c, const char *host)
+static const char *init_issued_name(const struct init *c, const char *owner)
 {
-    return arena_printf(c->arena, "issued/%s", host);
+    return arena_printf(c->arena, "issued/%s", owner);
 }
 
-static void init_record_issued(const struct init *c, const char *host)
+static void init_record_issued(const struct init *c, const char *owner,
+                               struct slice cert)
 {
-    const char *name = init_issued_name(c, host);
+    const char *name = init_issued_name(c, owner);
     const char *all = arena_printf(c->arena, "%s\n", init_read_text(c, name));
-    struct slice cert = init_read(c, host, "node.pem");
+
     if (!memmem(all, strlen(all), cert.data, cert.size)) {
         init_make_directory(init_path(c, INIT_OPERATOR, "issued"));
         init_printf(c, INIT_OPERATOR, name, "%s%.*s", all, (int)cert.size,
@@ -184,23 +200,21 @@ void init_issue(const struct init *c, const char *owner)
         .uses = PKI_FOR_CLIENTS | (is_host ? PKI_FOR_SERVERS : 0)};
     const char *cert = init_path(c, owner, is_host ? "node.pem" : "root.pem");
     const char *key = init_path(c, owner, is_host ? "node.key" : "root.key");
-    if (!init_is_current(c, cert, key)) {
+    if (init_needs_certificate(c, owner, cert, key)) {
         init_make_pair(r, c->ca, cert, key);
         printf("Issued a certificate for %s.\n", is_host ? owner : "root");
     }
-    if (is_host) {
-        init_record_issued(c, owner);
-    }
+    init_record_issued(c, owner, init_read(c, owner, basename(cert)));
 }
 
-void init_revoke(const struct init *c, const char *host)
+void init_revoke(const struct init *c, const char *owner)
 {
     struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
-    int err = pki_revoke(init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
-                         init_path(c, INIT_OPERATOR, init_issued_name(c, host)),
-                         c->ca, &why);
+    int err = pki_revoke(
+        init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
+        init_path(c, INIT_OPERATOR, init_issued_name(c, owner)), c->ca, &why);
     if (err) {
         cli_cert_fail(err, &why);
     }
-    printf("Revoked the certificates of %s.\n", host);
+    printf("Revoked the certificates of %s.\n", owner);
 }

@@ -28,6 +28,17 @@ void init_make_directory(const char *path)
     }
 }
 
+void init_retire(const struct init *c, const char *path)
+{
+    char *to =
+        arena_strdup(c->arena, init_path(c, INIT_OPERATOR, "retired-XXXXXX"));
+    if (access(path, F_OK) == 0 &&
+        (!mkdtemp(to) || rename(path, arena_printf(c->arena, "%s/%s", to,
+                                                   basename(path))) != 0)) {
+        cli_exit(CLI_EXIT_IO, "cannot move %s: %s", path, strerror(errno));
+    }
+}
+
 struct slice init_read(const struct init *c, const char *owner,
                        const char *name)
 {

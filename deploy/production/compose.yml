@@ -9,8 +9,10 @@ x-common: &common
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  env_file: [cofre.env]
   environment:
+    ETCDCTL_CACERT: /etc/cofre/trusted.pem
+    ETCDCTL_CERT: /etc/cofre/node.pem
+    ETCDCTL_KEY: /etc/cofre/node.key
     TMPDIR: /var/lib/cofre
   volumes:
     - /etc/cofre:/etc/cofre:ro
@@ -20,7 +22,8 @@ x-common: &common
 services:
   etcd:
     <<: *common
-    # An older image rejects this flag. It would ignore the variable, and start an open node.
+    # It reads cofre.env at every start, whereas variables here would be as old as the container.
+    # An older image rejects the flag, instead of starting an open node.
     command: [cofre-start, --auth-file=/etc/cofre/users.yaml]
     stop_grace_period: 30s
     healthcheck:
@@ -33,6 +36,7 @@ services:
   backup:
     <<: *common
     profiles: [backup]
+    env_file: [cofre.env]
     command:
       - cofrectl
       - backup

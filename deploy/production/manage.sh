@@ -20,8 +20,16 @@ compose() {
     (cd /etc/cofre && docker compose "$@")
 }
 
+setting() { # NAME
+    sed -n "s/^$1=//p" "$here/cofre.env" | tail -n 1 | tr -d "'\""
+}
+
 install_files() { # OWNER
-    if [ -e /etc/cofre/node.key ] && ! cmp -s "$here/node.key" /etc/cofre/node.key; then
+    backups=$(setting BACKUP_VOLUME)
+    if [ "$backups" != /var/lib/cofre/backups ] && [ ! -d "$backups" ]; then
+        fail "$backups does not exist; mount it, and let user $1 write to it"
+    fi
+    if [ -e /etc/cofre/node.key ] && ! cmp -s "$here/id" /etc/cofre/id; then
         fail "/etc/cofre has the key of another host or cluster; to replace it, move /etc/cofre away"
     fi
     if [ ! -e /etc/cofre/kind ] && [ -e /var/lib/cofre/data/member ]; then
@@ -29,11 +37,10 @@ install_files() { # OWNER
     fi
     # Root runs manage and Compose, so the node must not be able to change their files.
     install -d -m 755 /etc/cofre
-    for file in trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
+    for file in id trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
         case $file in
         manage) install -m 700 "$here/$file" /etc/cofre/new ;;
-        cofre.env | compose.yml) install -m 600 "$here/$file" /etc/cofre/new ;;
-        *) install -m 400 -o "$1" "$here/$file" /etc/cofre/new ;;
+        *) install -m 640 -g "$1" "$here/$file" /etc/cofre/new ;;
         esac
         mv /etc/cofre/new "/etc/cofre/$file"
     done
@@ -45,7 +52,7 @@ install_files() { # OWNER
 
 # The job reads its settings only when it starts.
 restart_backups() {
-    case $kind,$(sed -n 's/^COMPOSE_PROFILES=//p' /etc/cofre/cofre.env | tail -n 1) in
+    case $kind,$(setting COMPOSE_PROFILES) in
     systemd,backup) systemctl enable -q cofre-backup && systemctl --no-block restart cofre-backup ;;
     systemd,*) systemctl disable -q --now cofre-backup ;;
     compose,backup) compose up -d backup ;;
@@ -68,7 +75,7 @@ systemd,install)
 compose,install)
     docker compose version >/dev/null || fail "install Docker Compose first"
     install_files 10001
-    compose up -d --no-recreate etcd
+    [ -n "$(compose ps -q --status running etcd)" ] || compose up -d --force-recreate etcd
     restart_backups
     ;;
 systemd,restart)

@@ -81,6 +81,9 @@ int pki_renew(struct pki_pair *p, const struct pki_pair *signer, uint32_t days,
  * ERR_IO. */
 int pki_revoke(const char *crl_path, const char *cert_path,
                const struct pki_pair *ca, struct buf *why);
+/* ERR_INVALID. */
+int pki_is_revoked(const char *crl_path, const struct pki_pair *p, bool *ret,
+                   struct buf *why);
 
 /* Reads a file with certificates, a key or both: PEM or DER, with text around
  * the blocks, Windows line ends, and a chain in any order. ERR_INVALID. */

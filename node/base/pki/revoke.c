@@ -79,3 +79,17 @@ int pki_revoke(const char *crl_path, const char *cert_path,
     sk_X509_pop_free(certs, X509_free);
     return err;
 }
+
+int pki_is_revoked(const char *crl_path, const struct pki_pair *p, bool *ret,
+                   struct buf *why)
+{
+    STACK_OF(X509_CRL) *lists = NULL;
+    int err = pem_read_revoked(crl_path, &lists, why);
+    *ret = false;
+    for (int i = 0; i < sk_X509_CRL_num(lists); i++) {
+        *ret |= X509_CRL_get0_by_serial(sk_X509_CRL_value(lists, i), NULL,
+                                        X509_get0_serialNumber(p->cert)) == 1;
+    }
+    sk_X509_CRL_pop_free(lists, X509_CRL_free);
+    return err;
+}

@@ -24,10 +24,13 @@ init() {
     find . -type f \( -name '*.key' -o -name '*.password' -o -name '*.pub' \) -exec sha256sum {} + >sums
     printf '\xef\xbb\xbfETCD_LOG_LEVEL=warn\r\n' >operator/settings.env
     init d.example C.EXAMPLE
+    sha256sum -c sums
+    cp c.example/node.key old
     run ! init --rotate-ca sign
     has "$output" "the next step is --rotate-ca trust"
     for step in trust trust sign finish; do init --rotate-ca "$step"; done
-    sha256sum -c sums
+    run -1 cmp c.example/node.key old
+    is "" "$(find . -type f -exec sha256sum {} + | cut -d' ' -f1 | grep -vFf - sums)"
     cmp c.example/trusted.pem operator/ca-2.pem
     openssl verify -CAfile c.example/trusted.pem d.example/node.pem operator/root.pem
     grep -x COFRE_HOSTS=192.0.2.1,2001:db8::2,c.example,d.example c.example/cofre.env
@@ -41,10 +44,14 @@ init() {
     "$COFRECTL" cert renew --days 30 --ca operator/ca.pem 192.0.2.1/node.pem
     has "$(init)" "Issued a certificate for 192.0.2.1"
     cp 192.0.2.1/node.pem second.pem
+    cp operator/root.pem .
+    "$COFRECTL" cert revoke operator/root.pem
+    init --remove 192.0.2.1
     init --remove 192.0.2.1
     verify() { openssl verify -crl_check -CAfile c.example/trusted.pem -CRLfile c.example/revoked.crl "$1"; }
     verify c.example/node.pem
-    for file in first.pem second.pem; do
+    verify operator/root.pem
+    for file in root.pem first.pem second.pem; do
         run ! verify "$file"
         has "$output" "certificate revoked"
     done

@@ -92,7 +92,14 @@ step_lose_quorum() {
 step_lose_everything() {
     local i
     note_safe_writes is_backed_up
-    for i in $(listed); do wipe "$i"; done
+    for i in $(listed); do
+        if [ "$KIND,$i" = "compose,$picked" ]; then
+            # The container remains, and must not keep its old settings.
+            inside "$i" sh -c 'docker ps -q | xargs docker stop -t 0 && rm -r /var/lib/cofre/data'
+        else
+            wipe "$i"
+        fi
+    done
     forgive_writes
     page "Restore after losing everything"
     run ! inside "$picked" grep -r AGE-SECRET /etc/cofre
