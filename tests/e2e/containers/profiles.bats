@@ -114,11 +114,11 @@ is_backed_up() { # TEXT
 @test "monitoring: the mounted files exist" {
     local file
     compose --profile monitoring config --format json >"$BATS_TEST_TMPDIR/c"
-    for file in $(jq -r '.services[].volumes[] | select(.type == "bind") |
+    for file in $(jq -r '.services[].volumes[] | select(.type == "bind" and .source != "/dev/null") |
         .source' "$BATS_TEST_TMPDIR/c"); do
         [ -f "$file" ]
     done
-    is 6 "$(jq '[.services[].volumes[] | select(.type == "bind")] | length' \
+    is 6 "$(jq '[.services[].volumes[] | select(.type == "bind" and .source != "/dev/null")] | length' \
         "$BATS_TEST_TMPDIR/c")"
 }
 
