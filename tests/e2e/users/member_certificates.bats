@@ -99,7 +99,7 @@ is_peer() { # CERTIFICATE
 
 @test "a member's certificate without a common name is anonymous" {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout proxy.key -out proxy.pem \
-        -CA ca.pem -CAkey ca.key -subj /O=proxy -addext subjectAltName=DNS:node
+        -CA ca.pem -CAkey ca.key -subj /O=proxy -addext subjectAltName=DNS:node,IP:127.0.0.1
     start 1 --auth-file users.yaml --member-cert-auth --peer-cert-allowed-hostname node
     is_peer proxy
     run ! as proxy get x
