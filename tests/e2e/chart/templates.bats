@@ -144,7 +144,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     objects --set auth.client.secureTransport=true,auth.client.existingSecret=s,backup.enabled=true \
         --set auth.client.certFilename=tls.crt,auth.rbac.create=true,auth.rbac.existingSecret=root |
         jq -e '[.. | .env? // empty | from_entries | select(has("ETCDCTL_PASSWORD"))] | length > 2 and
-            all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)'
+            all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)' | grep -x true
 }
 
 @test "TLS: the kubelet's probes work without a certificate" {
@@ -195,7 +195,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
 
 @test "nodes on the host's network resolve each other, and no network policy pretends to protect them" {
     objects --set hostNetwork=true | jq -e '.[] | select(.kind == "StatefulSet").spec.template.spec |
-        .hostNetwork and .dnsPolicy == "ClusterFirstWithHostNet"'
+        .hostNetwork and .dnsPolicy == "ClusterFirstWithHostNet"' | grep -x true
     refuses "networkPolicy.enabled has no effect" hostNetwork=true,networkPolicy.enabled=true
 }
 
@@ -206,7 +206,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
             ($volume.secret.items | select(map(.key) == ["root.pem"])[0].path) as $file |
             .containers[0] | (.volumeMounts[] | select(.name == $volume.name).mountPath) as $path |
             select((.env | from_entries).AWS_CA_BUNDLE == "\($path)/\($file)").name] |
-            sort == ["backup", "cofre"]'
+            sort == ["backup", "cofre"]' | grep -x true
 }
 
 @test "no default of the chart overrides a variable, and the compaction mode applies to any retention" {

@@ -42,7 +42,7 @@ resolve() { # MEMBER NAME
     cluster_start
     wait_for 20 health_has "3 voters, 3 healthy: survives the failure of any one"
     ctl endpoint health --cluster -w json |
-        jq -e 'length == 3 and all(.tolerated_failures == 1 and (.findings | type) == "array")'
+        jq -e 'length == 3 and all(.tolerated_failures == 1 and (.findings | type) == "array")' | grep -x true
     local down='.tolerated_failures == 0 and
         any(.findings[]; .name == "member_down" and (.member_id as $id | .remedy | endswith($id)))'
     node_kill 3
