@@ -122,6 +122,10 @@ services:
             exit 1
           fi
         esac
+        if [ -c /cofre-files ] && [ ! -e "$${AWS_CA_BUNDLE:-/}" ]; then
+          echo "ignoring AWS_CA_BUNDLE, because this container has no such file; see COFRE_FILES" >&2
+          unset AWS_CA_BUNDLE
+        fi
         exec cofrectl "$$@" $${BACKUP_ENCRYPT_TO_FILE:+--encrypt-to=/run/secrets/backup-recipients}
       - sh
       - backup

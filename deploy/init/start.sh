@@ -58,6 +58,11 @@ stay_out() {
     done
 }
 
+# Compose also passes on the variable of the operator's shell, whose file is on the host.
+if [ -c /cofre-files ] && [ ! -e "${AWS_CA_BUNDLE:-/}" ]; then
+    warn "ignoring AWS_CA_BUNDLE, because this container has no such file; see COFRE_FILES"
+    unset AWS_CA_BUNDLE
+fi
 # Compose also accepts a range of ports, from which Docker chooses one.
 case ${ETCD_PUBLISHED_CLIENT_PORT:-} in *-*) unset ETCD_PUBLISHED_CLIENT_PORT ;; esac
 [ -z "${COFRE_WITNESS:-}" ] || export ETCD_WITNESS="${ETCD_WITNESS:-$COFRE_WITNESS}"

@@ -6,6 +6,9 @@
 {{- with include "cofre.trustedFilename" $ }}
 - name: ETCDCTL_CACERT
   value: /certificates/client/{{ . }}
+{{- if eq . $client.certFilename }}
+- { name: COFRE_TLS_PINNED, value: "true" }
+{{- end }}
 {{- else }}
 - name: ETCDCTL_INSECURE_SKIP_TLS_VERIFY
   value: "true"

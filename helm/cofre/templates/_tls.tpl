@@ -18,7 +18,7 @@ not. The chart cannot see whether the Secret has a CA, so pods that send a passw
 nodes' own certificate. */}}
 {{- define "cofre.trustedFilename" -}}
 {{- $client := .Values.auth.client -}}
-{{- if and (include "cofre.hasSecret" $client) (not $client.insecureSkipVerify) -}}
+{{- if include "cofre.hasSecret" $client -}}
 {{- include "cofre.caFilename" $client | default (and .Values.auth.rbac.create $client.certFilename) | default "" -}}
 {{- end -}}
 {{- end -}}

@@ -90,6 +90,10 @@ int boot_fetch(struct node *n, const char *at, const char *method,
  * starts the node again. */
 #define NODE_RESTORE "COFRE_RESTORE"
 #define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
+/* Before a bootstrap: an empty cluster must not pass for a restored one. The
+ * kit's scripts name in COFRE_UNSUPPORTED_RESTORE a variable with which another
+ * image would restore. Logs the error. */
+int boot_check_no_restore(void);
 /* Returns when this host is a bootstrap member, or in the phase
  * LIFECYCLE_ADDED. Logs errors. *ret_first_members stays empty, unless the
  * cluster has begun with a list other than --initial-cluster. */

@@ -419,11 +419,32 @@ static int form_replace(struct form *f, const struct formation_decision *d)
     return result == REPLACED ? 0 : result == NOT_STORED ? ERR_IO : ERR_AGAIN;
 }
 
+int boot_check_no_restore(void)
+{
+    const char *backup = getenv(NODE_RESTORE);
+    const char *setting = backup && backup[0]
+                              ? NODE_RESTORE
+                              : getenv("COFRE_UNSUPPORTED_RESTORE");
+    if (setting == NULL) {
+        return 0;
+    }
+    log_error("this node has no data, and cannot restore the backup that a "
+              "setting asks for",
+              LOG_STR("setting", setting),
+              LOG_STR("what-to-do",
+                      "remove the setting, or run cofre-start with "
+                      "COFRE_RESTORE=FILE and without a configuration file"));
+    return ERR_INVALID;
+}
+
 static int form_found(struct form *f, const struct formation_decision *d)
 {
     struct node *n = f->node;
     /* The report of a bootstrap member that has started; NULL: none has. */
     const struct formation_report *cluster = d->cluster;
+    if (cluster == NULL && boot_check_no_restore() != 0) {
+        return ERR_INVALID;
+    }
     for (uint32_t i = 0; d->first_members && i < d->first_members->count; i++) {
         members_put(f->first_members, &d->first_members->list[i]);
         f->first_members->cluster_id = d->first_members->cluster_id;

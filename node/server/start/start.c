@@ -298,38 +298,17 @@ static int start_execute(struct start *s, enum lifecycle_step step)
     return start_refuse_log(s);
 }
 
-/* An empty cluster must not pass for a restored one. The kit's scripts name in
- * COFRE_UNSUPPORTED_RESTORE a variable with which another image would restore.
- */
-static int start_check_restore(const struct start *s)
-{
-    const struct node *n = s->node;
-    const char *backup = getenv(NODE_RESTORE),
-               *setting = getenv("COFRE_UNSUPPORTED_RESTORE");
-    if (backup && backup[0]) {
-        setting = s->facts.is_automatic ? NULL : NODE_RESTORE;
-    }
-    if (setting == NULL || s->facts.has_store_file ||
-        s->facts.log != LIFECYCLE_LOG_ABSENT ||
-        strcmp(n->config->initial_cluster_state, "existing") == 0) {
-        return 0;
-    }
-    log_error("this node has no data, and cannot restore the backup that a "
-              "setting asks for",
-              LOG_STR("setting", setting),
-              LOG_STR("what-to-do",
-                      "remove the setting, or run cofre-start with "
-                      "COFRE_RESTORE=FILE and without a configuration file"));
-    return ERR_INVALID;
-}
-
 int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
 {
     struct start s = {.node = n, .get_callbacks = get_callbacks};
     n->host.process = node_random();
     int err = boot_check_not_etcd(n);
     err = err ? err : start_look(&s);
-    err = err ? err : start_check_restore(&s);
+    if (err == 0 && !s.facts.is_automatic && !s.facts.has_store_file &&
+        s.facts.log == LIFECYCLE_LOG_ABSENT &&
+        strcmp(n->config->initial_cluster_state, "existing") != 0) {
+        err = boot_check_no_restore();
+    }
     while (err == 0 && n->replica == NULL) {
         enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);
         log_debug("next startup step", LOG_STR("step", step_names[step]),

@@ -124,6 +124,19 @@ static bool tls_verify_is_on_lists(const struct tls_rules *r, X509 *cert,
     return false;
 }
 
+/* Whether the error is only about the names of a certificate that is itself in
+ * the CA file. The chart opts in, because it cannot know the names in its
+ * Secret. */
+static bool tls_verify_is_pinned(X509_STORE_CTX *store)
+{
+    const char *setting = getenv("COFRE_TLS_PINNED");
+    int error = X509_STORE_CTX_get_error(store);
+    return setting && strcmp(setting, "true") == 0 &&
+           (error == X509_V_ERR_HOSTNAME_MISMATCH ||
+            error == X509_V_ERR_IP_ADDRESS_MISMATCH) &&
+           X509_STORE_CTX_get_num_untrusted(store) == 0;
+}
+
 /* ---- members and clients ---- */
 
 static bool tls_verify_is_for_servers(X509 *cert)
@@ -230,6 +243,10 @@ static int net_tls_verify_callback(int is_good, X509_STORE_CTX *store)
     struct buf *why = SSL_get_ex_data(ssl, why_index);
     X509 *cert = X509_STORE_CTX_get_current_cert(store);
     int depth = X509_STORE_CTX_get_error_depth(store);
+    if (!is_good && tls_verify_is_pinned(store)) {
+        X509_STORE_CTX_set_error(store, X509_V_OK);
+        return 1;
+    }
     if (!is_good) {
         is_good = tls_verify_is_valid_in_go(ssl, r, store, cert);
         if (!is_good) {

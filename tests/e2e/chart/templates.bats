@@ -144,6 +144,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     objects --set auth.client.secureTransport=true,auth.client.existingSecret=s,backup.enabled=true \
         --set auth.client.certFilename=tls.crt,auth.rbac.create=true,auth.rbac.existingSecret=root |
         jq -e '[.. | .env? // empty | from_entries | select(has("ETCDCTL_PASSWORD"))] | length > 2 and
+            all(.COFRE_TLS_PINNED == "true") and
             all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)' | grep -x true
 }
 

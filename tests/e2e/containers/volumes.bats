@@ -117,3 +117,10 @@ ctl() {
     is 1 "$(ctl get /kept --print-value-only)"
     is 998:998 "$(docker exec "$NAME" stat -c %u:%g /data)"
 }
+
+@test "cofre-start ignores an AWS_CA_BUNDLE from the shell that ran Compose" {
+    docker run -d --name "$NAME" -v /dev/null:/cofre-files:ro -e AWS_CA_BUNDLE=/on/the/host -e HostIP=localhost \
+        "$COFRE_IMAGE" cofre-start
+    wait_for 15 ctl get x
+    has "$(docker logs "$NAME" 2>&1)" "ignoring AWS_CA_BUNDLE"
+}

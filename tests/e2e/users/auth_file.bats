@@ -76,7 +76,8 @@ run_container() { # SETTING...
     as_root auth export >before
     node_stop 3
     rm -r "$DIR/3.data"
-    node_start 3
+    # A leftover request for a restore does not concern a node that joins.
+    COFRE_UNSUPPORTED_RESTORE=ETCD_DISASTER_RECOVERY node_start 3
     ctl_on 3 --user root:r00t member ok-to-stop --wait 120
     as_root auth disable
     rm users.yaml
@@ -150,6 +151,7 @@ run_container() { # SETTING...
     for setting in ALLOW_NONE_AUTHENTICATION=no ETCD_ROOT_PASSWORD_FILE=empty ETCD_CERT_FILE_FILE=missing \
         ETCD_START_FROM_SNAPSHOT=yes ETCD_DISASTER_RECOVERY=yes COFRE_RESTORE=/backups; do
         cluster_init 1
+        [[ $setting != *DISASTER* ]] || echo --initial-cluster-state=auto >"$DIR/flags"
         run_container ETCD_SNAPSHOTS_DIR=. "$setting"
         wait_for 30 node_dead 1
         setting=${setting%=*}

@@ -112,3 +112,14 @@ is_peer() { # CERTIFICATE
     start 1
     run ! curl -sf --retry 2 --retry-all-errors "http://127.0.0.1:$(<"$DIR/1.peer")/members"
 }
+
+@test "only a pinned certificate may lack the server's name" {
+    local url
+    url=https://127.0.0.2:$(<"$DIR/1.client")
+    get() { "$COFRECTL" --endpoints "$url" --command-timeout 1s --cacert "$1" get x; }
+    node_start 1 --listen-client-urls "$url"
+    COFRE_TLS_PINNED=true wait_for 30 get node.pem
+    run ! get node.pem
+    COFRE_TLS_PINNED=true run ! get ca.pem
+    COFRE_TLS_PINNED=true run ! get web.pem
+}
