@@ -92,10 +92,10 @@ static void user_follow_data(const char *data_dir, bool needs_image_user)
     bool is_closed = access(path, F_OK) != 0 && errno == EACCES;
     bool is_done = user_follow(path) || (needs_image_user && !is_closed);
     /* An operator may have changed the owner of the directory alone. */
-if (is_done && owner.uid == IMAGE_USER && !needs_image_user) {
-user_follow(data_dir);
-}
-while (!is_done) {
+    if (is_done && owner.uid == IMAGE_USER && !needs_image_user) {
+        user_follow(data_dir);
+    }
+    while (!is_done) {
         char *parent = file_directory_of(path);
         is_done = user_follow(parent) || access(parent, F_OK) == 0 ||
                   strcmp(parent, path) == 0;

@@ -69,8 +69,10 @@ static int initial_auth_read_settings(struct node_initial_auth *s,
                              &s->file, why);
         s->file.users->name.line = 0;
         s->file.users->login = AUTHFILE_PASSWORD;
-        /* Secrets often end with a line break, which Bitnami's image ignores too. */
-s->file.users->secret = arena_printf(&s->arena, "%.*s", (int)strcspn(password, "\r\n"), password);
+        /* Secrets often end with a line break, which Bitnami's image ignores
+         * too. */
+        s->file.users->secret = arena_printf(
+            &s->arena, "%.*s", (int)strcspn(password, "\r\n"), password);
     }
     /* The log must not contain passwords. */
     for (size_t i = 0; err == 0 && i < s->file.user_count; i++) {

@@ -75,7 +75,7 @@ static const struct s3_remedy {
     {"Unauthorized", "check AWS_ACCESS_KEY_ID"},
     {"UserProjectMissing", "use a bucket without Requester Pays"},
     {"UserSuspended", remedy_account},
-{"VirtualHostDomainRequired", remedy_style},
+    {"VirtualHostDomainRequired", remedy_style},
     {"XMinioAdminBucketQuotaExceeded", remedy_space},
     {"XMinioStorageFull", remedy_space},
 };

@@ -378,7 +378,8 @@ bool s3_place_adapt(struct s3_place *p, const struct s3_response *r)
         return true;
     }
     if (*p->host_base && (strcmp(e.code, "SecondLevelDomainForbidden") == 0 ||
-                          strcmp(e.code, "PathStyleDomainForbidden") == 0 || strcmp(e.code, "VirtualHostDomainRequired") == 0)) {
+                          strcmp(e.code, "PathStyleDomainForbidden") == 0 ||
+                          strcmp(e.code, "VirtualHostDomainRequired") == 0)) {
         free(p->base);
         p->base = p->host_base;
         p->host_base = mem_strdup("");
