@@ -7,7 +7,8 @@
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
-# checkout/{systems,release}.bats. FREE_PORTS names files to which other suites write their range of ports
+# checkout/{systems,release}.bats and hosts/production.bats.
+# FREE_PORTS names files to which other suites write their range of ports
 # when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI: it runs the
 # files in SUBJECTS only if their subject has changed recently.
 set -euo pipefail
@@ -93,7 +94,6 @@ declare -A SUBJECTS=(
     [containers/profiles]='compose.yml Dockerfile deploy'
     [containers/compose_tls]='compose.yml Dockerfile deploy'
     [hosts/package]='deploy'
-    [hosts/production]='deploy client/cli/init* docs/guides/production.md'
     [checkout/publish]='Makefile Dockerfile deploy/release helm'
     [chart/values]='helm'
     [chart/pods]='helm deploy'
@@ -189,9 +189,9 @@ if [[ $# == 0 && -n $FIRST ]]; then
     set -- "${files[@]}"
 fi
 if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
-    echo "left out: the builds of a release and on minimal Debian, which \`make proof\` runs"
+    echo "left out: the builds of a release and on minimal Debian, and the production guide, which \`make proof\` runs"
     mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats |
-        grep -vE '/checkout/(systems|release)\.bats')
+        grep -vE '/(checkout/(systems|release)|hosts/production)\.bats')
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats

@@ -46,6 +46,6 @@ inside() { # NUMBER WORD...
 # Installing the same package again counts as an upgrade.
 install_package() { # NUMBER
     mkdir -p "$DIR/overlays/$1/root/opt"
-    cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
+    flock "$BUILD/.install" cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
     inside "$1" dpkg -i /opt/cofre.deb
 }

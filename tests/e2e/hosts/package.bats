@@ -16,7 +16,7 @@ setup_file() {
     command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn here"
     mkdir "$DIR/overlays"
     mount -t tmpfs overlays "$DIR/overlays"
-    make -C "$ROOT" -s BUILD="$BUILD" package
+    flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" package
     hub_start
     local i
     for i in 1 2 3; do

@@ -9,7 +9,7 @@ load ../production
 NET=192.0.2
 
 setup_file() {
-    make -C "$ROOT" -s BUILD="$BUILD" package
+    flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" package
 }
 
 teardown() {
