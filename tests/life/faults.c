@@ -225,6 +225,18 @@ static bool faults_may_be_stranded(const struct host *h)
            (n == NULL || !replica_has_leader(n->replica));
 }
 
+/* A host without data finds a moved member only through another member, or when
+ * the operator restarts it with the new list. */
+static bool faults_is_only_contact(const struct host *h)
+{
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        if (&world.hosts[i] != h && world.hosts[i].is_member) {
+            return false;
+        }
+    }
+    return world.host_count > 1;
+}
+
 /* One host gets a new address, and the others learn it at their next start; or
  * all restart with new addresses, or with those of each other. */
 bool fault_MOVE(struct host *h)
@@ -239,8 +251,9 @@ bool fault_MOVE(struct host *h)
         }
         /* The cluster may list a host without data at its old address, and a
          * host on another branch is about to give up its data. */
-        world.needs_operator |=
-            !each->is_member || faults_may_be_stranded(each);
+        world.needs_operator |= !each->is_member ||
+                                faults_may_be_stranded(each) ||
+                                faults_is_only_contact(each);
         host_kill(each, life_pick(3 * SECOND));
         if (rotates) {
             each->address = next->address;

@@ -69,6 +69,9 @@ struct lifecycle {
     /* The term of the leader that has superseded this member's log, for
      * raft_config.log_term_min; 0: none has. */
     uint64_t superseded_term;
+    /* The last history that a retired host has begun; 0: none. That cluster may
+     * replace the host, and would then pass for a recovery. */
+    uint64_t rejected_history_id;
     uint64_t revoked_witness; /* id of a witness to be revoked; 0: none */
 };
 

@@ -54,12 +54,14 @@ void lifecycle_encode(const struct lifecycle *s, struct buf *out)
                "],\"member\":\"%" PRIx64 "\",\"cluster\":\"%" PRIx64
                "\",\"promoted\":%s,\"restored\":%" PRId64
                ",\"compared\":%s,\"differs\":%s,\"revokes\":\"%" PRIx64
-               "\",\"superseded\":\"%" PRIx64 "\",\"behind\":%s}\n",
+               "\",\"rejected\":\"%" PRIx64 "\",\"superseded\":\"%" PRIx64
+               "\",\"behind\":%s}\n",
                s->member_id, s->cluster_id, lifecycle_bool_text(s->is_promoted),
                s->restored_revision,
                lifecycle_bool_text(s->is_restore_compared),
                lifecycle_bool_text(s->store_differs), s->revoked_witness,
-               s->superseded_term, lifecycle_bool_text(s->is_left_behind));
+               s->rejected_history_id, s->superseded_term,
+               lifecycle_bool_text(s->is_left_behind));
 }
 
 static bool lifecycle_read_id(const json_t *field, uint64_t *ret)
@@ -87,6 +89,8 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
                           &s->revoked_witness) &&
         lifecycle_read_id(json_object_get(root, "superseded"),
                           &s->superseded_term) &&
+        lifecycle_read_id(json_object_get(root, "rejected"),
+                          &s->rejected_history_id) &&
         json_array_size(bootstrap_members) <= MEMBERS_MAX;
     for (size_t i = 0; is_valid && i < json_array_size(bootstrap_members);
          i++) {

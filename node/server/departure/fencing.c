@@ -9,6 +9,7 @@
 #include "base/bug.h"
 #include "departure.h"
 #include "server/member/node.h"
+#include "server/member/state.h"
 #include "server/peers/fetch.h"
 
 enum { REQUEST_TIMEOUT_MS = 2000 };
@@ -35,6 +36,15 @@ static bool fencing_is_retired(const struct fencing *f,
     return is_retired && !HAS_BUG(LIFE_RETIRED_BELIEVED);
 }
 
+/* After a failed write, which is logged, the decision lasts until a restart. */
+static void fencing_remember(struct node *n, uint64_t history_id)
+{
+    if (n->state.rejected_history_id != history_id) {
+        n->state.rejected_history_id = history_id;
+        node_state_save(n);
+    }
+}
+
 static void fencing_decide(struct fencing *f, bool stays)
 {
     struct node *n = f->node;
@@ -45,7 +55,7 @@ static void fencing_decide(struct fencing *f, bool stays)
     if (!stays) {
         node_removed(n, true);
     } else if (f->id_count) {
-        n->host.rejected_history_id = f->history_id;
+        fencing_remember(n, f->history_id);
     } else {
         node_stranded_ask(n); /* The host's report names its members. */
     }
@@ -94,7 +104,7 @@ void node_fencing_begin(struct node *n, const struct formation_report *r,
 {
     /* The member that has objected may be restarting now. */
     if (r && r->lineage.history.id &&
-        r->lineage.history.id == n->host.rejected_history_id) {
+        r->lineage.history.id == n->state.rejected_history_id) {
         return;
     }
     struct fencing *f = mem_alloc(sizeof *f);

@@ -96,8 +96,7 @@ struct node_host {
     /* When departure/stranded.c has last asked the other members. */
     uint64_t witness_probe_ms; /* see node_witness_probe_ms() */
     uint64_t stranded_poll_ms;
-    uint64_t rejected_history_id; /* the last one that fencing.c has rejected */
-    uint64_t tick_ms;             /* time of the last tick; 0: none yet */
+    uint64_t tick_ms; /* time of the last tick; 0: none yet */
     /* node_leader_is_current() is false until this time. */
     uint64_t leader_doubted_ms;
     /* The change of this member's own URLs. */

@@ -205,7 +205,7 @@ static void neighbours_compare(struct neighbour *o,
     }
     enum formation_relation before = o->relation;
     uint64_t history_id = r->lineage.history.id;
-    o->relation = history_id && history_id == n->host.rejected_history_id
+    o->relation = history_id && history_id == n->state.rejected_history_id
                       ? FORMATION_CONFLICT
                       : formation_compare(&own, r);
     if (o->relation == FORMATION_YIELDS && knows_all) {
