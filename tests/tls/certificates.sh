@@ -149,6 +149,7 @@ cat wrongly-below.pem no-ca.pem >wrong-chain.pem
 
 # ---- names
 client elsewhere ca clientAuth IP:192.0.2.1
+client member-elsewhere ca serverAuth,clientAuth IP:192.0.2.1
 client elsewhere-too ca clientAuth IP:192.0.2.1,DNS:localhost
 client unknown-name ca clientAuth DNS:unknown.invalid
 client wildcard ca clientAuth "DNS:*.localhost,IP:127.0.0.1"
