@@ -7,7 +7,7 @@
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
-# checkout/{systems,release}.bats and hosts/production.bats.
+# checkout/{systems,release,publish}.bats and hosts/production.bats.
 # FREE_PORTS names files to which other suites write their range of ports
 # when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI: it runs the
 # files in SUBJECTS only if their subject has changed recently.
@@ -94,7 +94,6 @@ declare -A SUBJECTS=(
     [containers/profiles]='compose.yml Dockerfile deploy'
     [containers/compose_tls]='compose.yml Dockerfile deploy'
     [hosts/package]='deploy'
-    [checkout/publish]='Makefile Dockerfile deploy/release helm'
     [chart/values]='helm'
     [chart/pods]='helm deploy'
     [console/pages]='node/features/console'
@@ -191,7 +190,7 @@ fi
 if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
     echo "left out: the builds of a release and on minimal Debian, and the production guide, which \`make proof\` runs"
     mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats |
-        grep -vE '/(checkout/(systems|release)|hosts/production)\.bats')
+        grep -vE '/(checkout/(systems|release|publish)|hosts/production)\.bats')
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats
