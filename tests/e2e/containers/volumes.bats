@@ -119,7 +119,7 @@ ctl() {
 }
 
 @test "cofre-start ignores an AWS_CA_BUNDLE from the shell that ran Compose" {
-    docker run -d --name "$NAME" -v /dev/null:/cofre-files:ro -e AWS_CA_BUNDLE=/on/the/host -e HostIP=localhost \
+    docker run -d --name "$NAME" -v /dev/null:/cofre-files:ro -e AWS_CA_BUNDLE=/on/the/host -e COFRE_HOSTS=localhost \
         "$COFRE_IMAGE" cofre-start
     wait_for 15 ctl get x
     has "$(docker logs "$NAME" 2>&1)" "ignoring AWS_CA_BUNDLE"
