@@ -29,14 +29,22 @@ fi
 
 %postun
 # After an upgrade, restart the node if it is running or waiting for other hosts. The upgrade does
-# not wait for the node, because it cannot serve without a quorum. The data in /var/lib/cofre is
+# not wait for the new process, because it cannot serve without a quorum. The data in /var/lib/cofre is
 # kept even after the package is removed.
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     systemctl --no-block try-restart cofre-backup || true
     case $1,$(systemctl is-active cofre || true) in
     0,*) ;;
-    *,active | *,activating) systemctl --no-block restart cofre ;;
+    *,active | *,activating)
+        old=$(systemctl show -p MainPID cofre)
+        systemctl --no-block restart cofre
+        # `member ok-to-stop` would count the old process as healthy.
+        for _ in $(seq 600); do
+            [ "$old" != MainPID=0 ] && [ "$(systemctl show -p MainPID cofre)" = "$old" ] || break
+            sleep 0.2
+        done
+        ;;
     esac
 fi
 

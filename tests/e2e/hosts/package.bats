@@ -123,7 +123,13 @@ has_another_process() { # NUMBER PROCESS
     inside 1 systemctl enable --now --no-block cofre
     wait_for 20 has_another_process 1 0
     before=$(main_process 1)
+    # The node ignores this signal, so it is slow to stop.
+    inside 1 mkdir -p /run/systemd/system/cofre.service.d
+    printf '[Service]\nKillSignal=SIGWINCH\nTimeoutStopSec=8\n' |
+        inside 1 tee /run/systemd/system/cofre.service.d/slow.conf
     inside 1 timeout 300 dpkg -i /opt/cofre.deb
+    [ "$(main_process 1)" != "$before" ]
+    inside 1 rm -r /run/systemd/system/cofre.service.d
     wait_for 40 has_another_process 1 "$before"
     is 600 "$(inside 1 stat -c %a /etc/default/cofre)"
     before=$(main_process 1)
