@@ -62,8 +62,9 @@ struct lifecycle {
     /* `snapshot restore` ended at this revision; 0: not restored. */
     int64_t restored_revision;
     bool is_restore_compared; /* by the hashes of all members */
-    /* The store differs from that of a majority, or a repair has lost records,
-     * so the log must not be used to rebuild it. This lasts as long as the log.
+    /* The store differs from that of a majority, or damage has cost records or
+     * writes, so the log must not be used to rebuild it. This lasts as long as
+     * the log.
      */
     bool store_differs;
     /* The term of the leader that has superseded this member's log, for

@@ -28,9 +28,8 @@ struct node_health {
 /* ---- listeners/ ---- */
 
 struct node_certificates {
-    bool is_optional; /* The peer port also accepts plaintext, during a switch.
-                       */
-    bool shares_ca;   /* The peer port trusts a CA of the clients. */
+    bool accepts_plaintext; /* on the peer port, during a switch */
+    bool shares_ca;         /* The peer port trusts a CA of the clients. */
     /* NULL: no certificate is configured */
     struct tls *client;
     struct tls *peer;   /* the peer listeners use this context */
@@ -206,6 +205,7 @@ struct store {
     bool flushing;
     struct store_flush_wait flush_wait;
     uint64_t pass_began_work; /* mvcc_work() before the entries of this pass */
+    uint64_t replay_end;      /* the log's last index at the start */
     uint64_t wal_released;    /* entries up to this index may be deleted */
 };
 

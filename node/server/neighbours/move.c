@@ -262,7 +262,7 @@ static void move_set_plain(struct node *n)
         is_plain |=
             m->name[0] && move_is_plain(m) && !n->config->member_cert_auth;
     }
-    n->certificates.is_optional = is_plain;
+    n->certificates.accepts_plaintext = is_plain;
     const struct url_list *urls = &n->config->listen_peer_urls;
     for (uint32_t i = 0; i < urls->count; i++) {
         if (strncmp(urls->urls[i], "http:", 5) == 0) {

@@ -60,13 +60,10 @@ static bool repair_has_source(const struct node *n,
     if (n->repair.has_no_source) {
         return false;
     }
-    /* A log that was complete at start stays so until its first segment is
-     * released. */
     struct wal_stats stats;
     wal_get_stats(n->wal, &stats);
-    bool log_is_complete = n->repair.log_is_complete &&
-                           n->store.wal_released == 0 &&
-                           stats.segment_count <= SEGMENTS_MAX;
+    bool log_is_complete =
+        node_log_is_complete(n) && stats.segment_count <= SEGMENTS_MAX;
     return log_is_complete || repair_has_peers(n, others);
 }
 

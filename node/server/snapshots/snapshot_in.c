@@ -333,6 +333,7 @@ static void snapshot_in_put_in_place(void *ctx)
                   LOG_STR("path", n->paths.store));
     }
     n->conf_index = in->index;
+    n->repair.log_is_complete = false;
     /* The log no longer has the first entry of its epoch. */
     node_copies_save(n);
     node_put_peers(n, &n->members);

@@ -69,7 +69,7 @@ static int boot_check_self(const struct node *n, const struct members *ms,
     return 0;
 }
 
-static bool boot_is_joining(const struct node *n)
+bool boot_is_joining(const struct node *n)
 {
     return strcmp(n->config->initial_cluster_state, "existing") == 0;
 }
@@ -337,6 +337,8 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
     }
     if (had_log) {
         node_repair_choose(n, log);
+    } else {
+        n->repair.log_is_complete = access(n->paths.store, F_OK) != 0;
     }
     if (had_log && n->state.store_differs && !n->repair.lacks_store &&
         !n->config->force_new_cluster && access(n->paths.store, F_OK) != 0) {

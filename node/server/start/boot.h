@@ -35,6 +35,8 @@ int boot_create_log(struct node *n, const struct members *first_members,
 int boot_open_log(struct node *n, struct boot_log *log);
 /* `had_log`: the log existed before this start. */
 int boot_open_store(struct node *n, bool had_log, struct boot_log *log);
+/* Whether --initial-cluster-state is `existing`. */
+bool boot_is_joining(const struct node *n);
 int boot_start_replica(struct node *n, struct boot_log *log,
                        boot_get_callbacks *get_callbacks);
 

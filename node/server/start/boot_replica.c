@@ -116,6 +116,7 @@ int boot_replica(struct node *n, struct boot_log *log,
         boot_sync_log(n->wal);
     }
     n->log_commit = restore.hard.commit;
+    n->store.replay_end = restore.snapshot.index + restore.entry_count;
     n->raised_index = boot_log_raised_index(log, restore.applied);
     err = replica_new(config, &restore, callbacks, &n->replica);
     if (err) {

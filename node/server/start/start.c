@@ -305,8 +305,7 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
     int err = boot_check_not_etcd(n);
     err = err ? err : start_look(&s);
     if (err == 0 && !s.facts.is_automatic && !s.facts.has_store_file &&
-        s.facts.log == LIFECYCLE_LOG_ABSENT &&
-        strcmp(n->config->initial_cluster_state, "existing") != 0) {
+        s.facts.log == LIFECYCLE_LOG_ABSENT && !boot_is_joining(n)) {
         err = boot_check_no_restore();
     }
     while (err == 0 && n->replica == NULL) {

@@ -145,14 +145,6 @@ bool node_downgrade(void *ctx, const char **ret_target)
     return n->downgrade_target != NULL;
 }
 
-/* A complete log could rebuild this store, or that of a new member. */
-static bool store_is_only_copy(void *ctx)
-{
-    const struct node *n = ctx;
-    return n->members.count == 1 &&
-           (!n->repair.log_is_complete || n->store.wal_released);
-}
-
 static int store_connect_apply(struct node *n)
 {
     if (n->store.apply) {
@@ -168,7 +160,7 @@ static int store_connect_apply(struct node *n)
                   .member_attributes_set = store_on_attributes,
                   .downgrade_set = store_on_downgrade,
                   .clock_ms = store_clock_ms,
-                  .is_only_copy = store_is_only_copy,
+                  .may_reject = node_may_reject_entry,
                   .ctx = n},
     };
     n->store.tokens = (struct auth_tokens){0};

@@ -51,6 +51,12 @@ struct wal_config boot_wal_config(struct node *n);
  */
 void node_repair_restart(struct node *n, const char *what);
 
+/* ---- unreadable.c ---- */
+/* Whether the log has every entry, and would rebuild the same store. */
+bool node_log_is_complete(const struct node *n);
+/* The hook `may_reject` of apply.h. */
+bool node_may_reject_entry(void *ctx);
+
 /* ---- fault.c ---- */
 /* From now on, a page of the store that cannot be read restarts the process
  * without the store, if `has_source`. */

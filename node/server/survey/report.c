@@ -324,7 +324,8 @@ static void report_put_open_peer_url(const struct node *n, Pbf__Report *r)
     const struct config *c = n->config;
     const struct config_tls *peer = &c->peer_tls;
     bool has_own_ca = peer->trusted_ca_file[0] && !n->certificates.shares_ca;
-    bool is_restricted = !n->certificates.is_optional && peer->cert_file[0] &&
+    bool is_restricted = !n->certificates.accepts_plaintext &&
+                         peer->cert_file[0] &&
                          (peer->client_cert_auth || peer->trusted_ca_file[0]) &&
                          (has_own_ca || config_names_peers(c));
     for (uint32_t i = 0; i < c->listen_peer_urls.count; i++) {

@@ -105,12 +105,11 @@ int apply_check_response(struct apply *a, int err)
     return err;
 }
 
-/* Without a client, the entry may have succeeded before a restart. */
 bool apply_survives_damage(const struct apply *a, int err)
 {
     const struct apply_hooks *hooks = &a->config.hooks;
-    return err == ERR_CORRUPT && a->has_client && hooks->is_only_copy &&
-           hooks->is_only_copy(hooks->ctx);
+    return err == ERR_CORRUPT && hooks->may_reject &&
+           hooks->may_reject(hooks->ctx);
 }
 
 /* The error serves to raise the alarm, which quotas of prefixes replace. */

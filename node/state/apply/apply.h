@@ -53,8 +53,9 @@ struct apply_hooks {
      * token need it. */
     uint64_t (*clock_ms)(void *ctx);
     void *ctx;
-    /* Whether no other store will ever apply the current entry; may be NULL. */
-    bool (*is_only_copy)(void *ctx);
+    /* Whether the current entry, whose effect depends on damaged data, may be
+     * rejected; may be NULL. */
+    bool (*may_reject)(void *ctx);
 };
 
 struct apply_config {

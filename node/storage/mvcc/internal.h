@@ -57,6 +57,8 @@ struct mvcc {
     struct mvcc_tables tables;
     uint64_t flush_bytes; /* see struct mvcc_config */
     bool only_snapshots;  /* see struct mvcc_config */
+    int64_t unreadable_revision;
+
     /* time_slice.c */
     uint64_t work, sorting_work; /* see mvcc_work() */
     uint64_t skipped;            /* see mvcc_skipping_work() */

@@ -208,6 +208,9 @@ void mvcc_view_free(struct mvcc_view *v);
 
 /* ---- writing: one Raft entry between mvcc_begin() and mvcc_end() ---- */
 void mvcc_begin(struct mvcc *m);
+/* The revision of the last record that was found damaged since mvcc_begin(); 0:
+ * none. */
+int64_t mvcc_unreadable_revision(const struct mvcc *m);
 /* The revision that reads in the open transaction see: that of mvcc_begin(), or
  * one more after the first change. */
 int64_t mvcc_txn_revision(const struct mvcc *m);

@@ -78,18 +78,27 @@ int mvcc_load(struct mvcc *m, struct mvcc_records *records, struct slice key,
     }
     err = err ? err : mvcc_records_read(records, &stored);
     if (err == 0 && !slice_eq(stored.kv.key, key)) {
-        return kvdb_note_damage(stored.kv.encoded.data,
-                                "the index and the record of revision %" PRId64
-                                " have different keys",
-                                v->main);
+        err = kvdb_note_damage(stored.kv.encoded.data,
+                               "the index and the record of revision %" PRId64
+                               " have different keys",
+                               v->main);
     }
     if (err == 0 && expanded == NULL) {
         *ret_kv = mvcc_expand_sizes(&stored);
         return 0;
     }
-    return err ? err
-               : mvcc_expand(mvcc_reader(m), &m->tables, &stored, expanded,
-                             ret_kv);
+    err = err ? err
+              : mvcc_expand(mvcc_reader(m), &m->tables, &stored, expanded,
+                            ret_kv);
+    if (err == ERR_CORRUPT) {
+        m->unreadable_revision = v->main;
+    }
+    return err;
+}
+
+int64_t mvcc_unreadable_revision(const struct mvcc *m)
+{
+    return m->unreadable_revision;
 }
 
 void mvcc_stat_of(const struct mvcc_version *v, struct mvcc_stat *ret_stat)

@@ -35,6 +35,7 @@ void mvcc_begin(struct mvcc *m)
     mvcc_ops_begin(m);
     m->in_txn = true;
     m->txn_changes = 0;
+    m->unreadable_revision = 0;
     m->txn_first = m->active->rec_count;
     m->last_count = 0;
 }

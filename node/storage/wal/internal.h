@@ -89,6 +89,7 @@ struct wal {
     atomic_uint_fast64_t write_ns_last;
     atomic_uint_fast64_t bytes_written;
     atomic_uint_fast64_t segment_count;
+    atomic_bool has_deleted;
     uint64_t torn_bytes_cut; /* fixed at open */
     pthread_t thread;
     bool running;

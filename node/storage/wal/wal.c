@@ -347,6 +347,7 @@ void wal_get_stats(struct wal *w, struct wal_stats *ret_stats)
         .write_ns_last = atomic_load(&w->write_ns_last),
         .bytes_written = atomic_load(&w->bytes_written),
         .segment_count = atomic_load(&w->segment_count),
+        .has_deleted = atomic_load(&w->has_deleted),
         .torn_bytes_cut = w->torn_bytes_cut,
     };
 }

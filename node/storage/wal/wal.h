@@ -70,6 +70,7 @@ struct wal_stats {
     uint64_t write_ns_last;
     uint64_t bytes_written;
     uint64_t segment_count;
+    bool has_deleted; /* A segment was deleted since the log was opened. */
     /* Size of the torn write that wal_open() truncated: from the end of the
      * last valid frame to the last byte that is not zero. */
     uint64_t torn_bytes_cut;

@@ -204,6 +204,7 @@ static void delete_released(struct wal *w)
         }
         wr->must_sync_dir = true;
         wal_segments_drop_first(&wr->segments);
+        atomic_store(&w->has_deleted, true);
         atomic_store(&w->segment_count, wr->segments.count);
     }
 }

@@ -226,3 +226,48 @@ put_if() { # COMPARISON KEY VALUE
     cluster_start
     is "later 1" "$(ctl get '' --prefix | xargs)"
 }
+
+@test "a write that was rejected because of a damaged value is rejected again after a crash" {
+    local i
+    start_restored 1
+    node_stop 1
+    damage 1
+    for i in 1 2; do
+        cluster_start
+        run ! put_if 'value("victim") != "x"' other 2
+        run ! ctl put victim --ignore-value
+        ctl put later "$i"
+        node_kill 1
+    done
+    cluster_start
+    has_value 1 other 1
+    has_value 1 later 2
+}
+
+@test "a replay does not reject a write that succeeded before its value was damaged" {
+    start_restored 1
+    put_if 'value("victim") != "x"' other 2
+    node_kill 1
+    damage 1
+    node_start 1
+    # The node can start if the write was flushed before the crash.
+    is_settled() { has_value 1 other 2 || grep "cofrectl store repair" "$DIR/1.log"; }
+    wait_for 30 is_settled
+    run ! has_value 1 other 1
+}
+
+@test "a single node rebuilds its store as long as its first log segment exists" {
+    local at
+    cluster_init 1 --snapshot-catchup-entries 1
+    cluster_start
+    ctl put victim q7Zp0xKw93
+    wait_for 60 grep -qa q7Zp0xKw93 "$DIR/1.data/member/store.mdb"
+    ctl defrag
+    grep -abo q7Zp0xKw93 "$DIR/1.data/member/store.mdb" | while IFS=: read -r at _; do
+        printf '#' | dd of="$DIR/1.data/member/store.mdb" bs=1 seek="$at" conv=notrunc
+    done
+    run put_if 'value("victim") != "x"' other 2
+    wait_for 10 has_value 1 other 2
+    has_value 1 victim q7Zp0xKw93
+    grep "rebuilding it from the write-ahead log" "$DIR/1.log"
+}
