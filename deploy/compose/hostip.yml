@@ -78,6 +78,8 @@ services:
 
   backup:
     extends: { file: ../../compose.yml, service: backup }
+    # By default, Docker chooses a free port that only this machine can reach.
+    ports: ["${BACKUP_METRICS_PORT:-127.0.0.1:}:2382"]
     environment:
       ETCDCTL_ENDPOINTS: etcd:2379
 
