@@ -36,6 +36,27 @@ boot() { # NUMBER
     wait_for 60 inside "$1" systemctl is-active sysinit.target
 }
 
+# Boots a Docker engine instead of systemd, with the plug-in $DIR/compose and the image cofre-e2e:$TAG.
+# Only /etc, /run, /var/lib and /usr/local/lib are private. Published ports need `bridge`.
+boot_docker() { # NUMBER [bridge]
+    local at=$DIR/overlays/$1 network='--bridge=none --iptables=false'
+    [ -z "${2:-}" ] || network=
+    mkdir -p "$at"/{changes,work}
+    # shellcheck disable=SC2016 # the inner shell expands them
+    nsenter --net="/run/netns/$TAG-$1" unshare --mount --pid --fork --mount-proc sh -ec '
+        mount -t overlay etc /etc -o "lowerdir=/etc,upperdir=$0/changes,workdir=$0/work"
+        for private in /var/lib /run /usr/local/lib; do mount -t tmpfs private "$private"; done
+        mkdir -p /usr/local/lib/docker/cli-plugins
+        ln -s "$DIR/compose" /usr/local/lib/docker/cli-plugins/docker-compose
+        rm -rf /etc/docker /etc/cofre
+        dockerd $2 --storage-driver=vfs --exec-opt native.cgroupdriver=cgroupfs \
+            --cgroup-parent="/$1" &
+        wait' "$at" "$TAG-$1" "$network" >"$DIR/$1.log" 2>&1 3>&- </dev/null &
+    echo $! >"$DIR/$1.pid"
+    wait_for 60 inside "$1" docker version
+    docker save "cofre-e2e:$TAG" | inside "$1" docker load
+}
+
 inside() { # NUMBER WORD...
     local init
     init=$(pgrep -P "$(<"$DIR/$1.pid")") || return 1

@@ -4,24 +4,6 @@ export WAIT_PAUSE_S=0.5
 
 # ---- hosts
 
-boot_docker() { # NUMBER
-    local at=$DIR/overlays/$1
-    mkdir -p "$at"/{changes,work}
-    # shellcheck disable=SC2016 # the inner shell expands them
-    nsenter --net="/run/netns/$TAG-$1" unshare --mount --pid --fork --mount-proc sh -ec '
-        mount -t overlay etc /etc -o "lowerdir=/etc,upperdir=$0/changes,workdir=$0/work"
-        for private in /var/lib /run /usr/local/lib; do mount -t tmpfs private "$private"; done
-        mkdir -p /usr/local/lib/docker/cli-plugins
-        ln -s "$DIR/compose" /usr/local/lib/docker/cli-plugins/docker-compose
-        rm -rf /etc/docker /etc/cofre
-        dockerd --bridge=none --iptables=false --storage-driver=vfs --exec-opt native.cgroupdriver=cgroupfs \
-            --cgroup-parent="/$1" &
-        wait' "$at" "$TAG-$1" >"$DIR/$1.log" 2>&1 3>&- </dev/null &
-    echo $! >"$DIR/$1.pid"
-    wait_for 60 inside "$1" docker version
-    docker save "cofre-e2e:$TAG" | inside "$1" docker load
-}
-
 production_begin() { # systemd|compose
     local i s3
     KIND=$1
