@@ -119,7 +119,7 @@ production_start() {
     background writer ip netns exec "$TAG-hub" bash -c 'while [ -e "$DIR/writing" ]; do
         key=written/$((++count))
         "$COFRECTL" put "$key" value && echo "$key" >>acknowledged
-        sleep 0.2
+        sleep 0.5
     done'
     check_cluster
 }

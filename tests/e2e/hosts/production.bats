@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Runs the commands of docs/guides/production.md while a client writes. Each host has its own
-# systemd or its own Docker engine. LIVES=N SEED=FIRST adds lives whose steps are in random order.
+# systemd or its own Docker engine. LIVES=N SEED=FIRST runs N lives with the steps in random order.
 load ../helper
 load ../hosts
 load ../machines
@@ -134,13 +134,14 @@ live_randomly() { # SEED
     held=${held/resize/add_hosts}
     read -ra steps <<<"${held/resize/remove_host}"
     live "${steps[@]}"
+    echo "# seed $1 passed after $SECONDS s" >&3
 }
 
 live_with() { # KIND
     local seed
     production_begin "$1"
     RANDOM=0
-    live "${STEPS[@]}"
+    [ -n "${LIVES:-}" ] || live "${STEPS[@]}"
     for ((seed = ${SEED:-1}; seed < ${SEED:-1} + ${LIVES:-0}; seed++)); do live_randomly "$seed"; done
 }
 
