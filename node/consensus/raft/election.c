@@ -327,6 +327,7 @@ void raft_election_renew(struct raft *r)
     if (!has_unapplied_conf_change(r)) {
         raft_election_become_follower(r, r->term, 0);
         raft_election_campaign(r, true);
+        r->renewed_term = r->term;
     }
 }
 

@@ -213,9 +213,13 @@ static void witness_request_vote(struct raft *r)
 
 /* ---- the leader ---- */
 
+/* A member that has voted later than the witness counts as failed, except in
+ * the election that ends a record. There it was responding a moment ago, and
+ * one with a slow disk would cause a record and an election again and again. */
 void raft_witness_elected(struct raft *r)
 {
-    bool has_vote = r->witness.vote == RAFT_VOTE_GRANTED;
+    bool has_vote =
+        r->witness.vote == RAFT_VOTE_GRANTED && r->term != r->renewed_term;
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         bool is_silent = has_vote && p->vote != RAFT_VOTE_GRANTED;
