@@ -4,7 +4,7 @@
  *
  *   1. its own disk has not responded for HEALTH_STUCK_MS: to any follower;
  *   2. writes on all members have waited as long for one flush of its store or
- *      log: to any follower;
+ *      log: to any follower, even one that sends no reports;
  *   3. an operator has chosen this leader within PIN_MS: to none;
  *   4. to a follower with a higher priority, unless that one's disk is slow;
  *   5. its own disk is slow: to a follower with the same priority whose disk is
@@ -96,8 +96,11 @@ static bool leadership_is_fit(const struct health *h,
 {
     bool is_up_to_date = progress->state == RAFT_REPLICATE &&
                          progress->match >= h->leadership.commits[1];
-    return health_is_current(h, p) && p->report.can_lead &&
-           p->report.flush_lag == 0 && !progress->is_silent &&
+    bool is_able = health_is_current(h, p) && p->report.can_lead &&
+                   p->report.flush_lag == 0;
+    /* Nothing is known about an etcd member's disk, so it is a last resort. */
+    bool is_last_resort = !p->has_report && h->own.flush_lag;
+    return (is_able || is_last_resort) && !progress->is_silent &&
            (is_up_to_date || HAS_BUG(MOVE_TO_LAGGING));
 }
 

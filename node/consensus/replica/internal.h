@@ -30,10 +30,11 @@ struct persist {
 struct read_batch {
     struct list link;
     struct list reads;
-    uint64_t request;      /* number of the request; 0: not requested yet */
-    uint64_t requested_ms; /* time of the last request */
-    uint64_t index;        /* the read index; 0: no response yet */
-    bool has_offered_pass; /* The `may_pass` of each read has run. */
+    uint64_t first_request; /* the number of its first request */
+    bool is_requested;      /* If not, the next tick tries again. */
+    uint64_t requested_ms;  /* time of the last request */
+    uint64_t index;         /* the read index; 0: no response yet */
+    bool has_offered_pass;  /* The `may_pass` of each read has run. */
 };
 
 /* See window.c. */

@@ -59,11 +59,8 @@ void replica_read_cancel(struct replica *r, struct replica_read *rd)
 
 static void request_read_index(struct replica *r, struct read_batch *b)
 {
-    b->request = ++r->next_request;
     b->requested_ms = r->now_ms;
-    if (raft_read_index(r->raft, b->request) != 0) {
-        b->request = 0; /* no leader: retry at the next tick */
-    }
+    b->is_requested = raft_read_index(r->raft, ++r->next_request) == 0;
 }
 
 void replica_reads_begin(struct replica *r)
@@ -75,9 +72,12 @@ void replica_reads_begin(struct replica *r)
     list_init(&b->reads);
     list_move_all(&b->reads, &r->new_reads);
     list_append(&r->batches, &b->link);
+    b->first_request = r->next_request + 1;
     request_read_index(r, b);
 }
 
+/* Any request that this process has sent since a batch began is good for it, so
+ * a retry does not discard a late response. */
 void replica_reads_answered(struct replica *r,
                             const struct raft_read_state *states,
                             uint32_t count)
@@ -86,7 +86,8 @@ void replica_reads_answered(struct replica *r,
         list_each(link, next, &r->batches)
         {
             struct read_batch *b = batch_of(link);
-            if (b->request == states[i].request && b->index == 0) {
+            if (b->index == 0 && states[i].request >= b->first_request &&
+                states[i].request <= r->next_request) {
                 b->index = states[i].index;
             }
         }
@@ -150,7 +151,7 @@ void replica_reads_expire(struct replica *r)
         if (list_empty(&b->reads)) {
             batch_free(b);
         } else if (b->index == 0 &&
-                   (b->request == 0 ||
+                   (!b->is_requested ||
                     r->now_ms - b->requested_ms >= READ_RETRY_MS)) {
             r->stats.reads_slow++;
             request_read_index(r, b);

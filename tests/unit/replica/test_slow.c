@@ -551,12 +551,48 @@ static void with_a_witness_writers_stop_waiting_for_a_hung_store(void **state)
     }
 }
 
-static void no_transfer_goes_to_an_etcd(void **state)
+static void a_slow_leader_does_not_hand_over_to_an_etcd(void **state)
 {
     struct host *leader = start_led_by(1, make_host_3_an_etcd);
     site_run(SECOND);
     leader->sync_ms = host_of(2)->sync_ms = 500;
     assert_no_election_for(MINUTE);
+    site_end();
+}
+
+static void make_followers_etcds(void)
+{
+    host_of(2)->is_etcd = host_of(3)->is_etcd = true;
+}
+
+static void a_leader_that_stops_applying_hands_over_to_an_etcd(void **state)
+{
+    struct host *leader = start_led_by(1, make_followers_etcds);
+    site_run(MINUTE);
+    set_flush_lag(leader, 1);
+    assert_in_range(site_run_until_replaced(leader, MINUTE), 4900, 6000);
+    site_end();
+}
+
+static int read_result;
+
+static void on_read(struct replica_read *rd, int err)
+{
+    read_result = err;
+}
+
+static void a_read_accepts_a_response_that_arrives_after_its_retry(void **state)
+{
+    site_init(1);
+    site.delay_ms = 300;
+    struct host *follower = host_of(site_start()->id % HOSTS + 1);
+    struct replica_read rd = {.done = on_read};
+    site_run(MINUTE);
+    assert_ptr_not_equal(follower, site_leader());
+    read_result = 1;
+    replica_read(follower->replica, &rd);
+    site_run(5 * site.delay_ms);
+    assert_int_equal(read_result, 0);
     site_end();
 }
 
@@ -590,7 +626,10 @@ int main(void)
         cmocka_unit_test(with_a_witness_writers_stop_waiting_for_a_hung_store),
         cmocka_unit_test(a_full_follower_accepts_entries_once_it_is_needed),
         cmocka_unit_test(a_store_that_hangs_overrides_priority_and_operator),
-        cmocka_unit_test(no_transfer_goes_to_an_etcd),
+        cmocka_unit_test(a_slow_leader_does_not_hand_over_to_an_etcd),
+        cmocka_unit_test(a_leader_that_stops_applying_hands_over_to_an_etcd),
+        cmocka_unit_test(
+            a_read_accepts_a_response_that_arrives_after_its_retry),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
