@@ -69,4 +69,10 @@ static inline struct slice slice_from(struct slice a, size_t start)
     return slice_of(a.data + start, a.size - start);
 }
 
+static inline bool slice_ends(struct slice a, struct slice suffix)
+{
+    return a.size >= suffix.size &&
+           slice_eq(slice_from(a, a.size - suffix.size), suffix);
+}
+
 #endif

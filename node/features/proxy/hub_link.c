@@ -696,10 +696,8 @@ static struct hub_broadcast *find_broadcast(struct hub_link *l, int64_t id)
 static bool hub_needs_login(const struct hub_broadcast *b,
                             const struct answer *a)
 {
-    static const char *const reasons[] = {PROTO_BAD_TOKEN_TEXT,
-                                          PROTO_OLD_RIGHTS_TEXT};
-    bool is_login = slice_eq_str(a->reason, reasons[0]) ||
-                    slice_eq_str(a->reason, reasons[1]);
+    bool is_login = slice_ends(a->reason, slice_str(PROTO_BAD_TOKEN_TEXT)) ||
+                    slice_ends(a->reason, slice_str(PROTO_OLD_RIGHTS_TEXT));
     list_each(it, safe, &b->watchers)
     {
         const struct hub_watcher *w =

@@ -174,7 +174,9 @@ static void refuse_login(int link)
     Pb__WatchResponse r = PB__WATCH_RESPONSE__INIT;
     r.watch_id = -1;
     r.created = r.canceled = true;
-    r.cancel_reason = (char *)(uintptr_t) "etcdserver: invalid auth token";
+    r.cancel_reason =
+        (char *)(uintptr_t) "rpc error: code = Unauthenticated desc = "
+                            "etcdserver: invalid auth token";
     answer(link, &r, 10);
 }
 
@@ -203,7 +205,8 @@ static void test_token_is_forgotten(void **state)
     member_up(2);
     watch(&c, "k", 0);
     refuse_login(2);
-    told(&c, "-1+x,etcdserver: invalid auth token");
+    told(&c, "-1+x,rpc error: code = Unauthenticated desc = etcdserver: "
+             "invalid auth token");
     assert_int_equal(c.ended, 0);
     hub_stream_free(c.stream);
 }
