@@ -61,27 +61,9 @@ static void election_won(struct api_session *s)
     grpc_reply(s->base.call, &r.base);
 }
 
-static void election_value_updated(struct api_call *c)
-{
-    if (api_txn_succeeded(c)) {
-        api_session_wait(api_session_of(c), API_ELECTION_NOT_LEADER,
-                         election_won);
-    } else {
-        api_session_fail(c, API_ELECTION_NOT_LEADER);
-    }
-}
-
 static void api_election_in_queue(struct api_session *s)
 {
-    if (!s->has_other_value) {
-        api_session_wait(s, API_ELECTION_NOT_LEADER, election_won);
-        return;
-    }
-    s->queued = true;
-    Pbe__LeaderKey own = PBE__LEADER_KEY__INIT;
-    own.key = proto_binary(s->key);
-    own.rev = s->create_revision;
-    put_if_leader(s, &own, election_value_updated);
+    api_session_wait(s, API_ELECTION_NOT_LEADER, election_won);
 }
 
 static void api_election_campaign(struct api_session *s)

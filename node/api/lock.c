@@ -46,6 +46,7 @@ void api_lock(struct grpc_call *call, struct slice message)
     struct api_session *s = api_session_new(call, sizeof *s);
     if (s) {
         s->name = arena_slice(grpc_call_arena(call), name);
+        s->keeps_value = true;
         api_session_begin(s, lease, lock_enter_queue);
     }
 }

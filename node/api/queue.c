@@ -185,13 +185,13 @@ void api_session_wait(struct api_session *s, int gone,
 
 /* ---- the end ---- */
 /* The client has gone while it waited: its key would block the queue until the
- * lease expires. */
+ * lease expires. The key stays if a later call has written it. */
 static void api_queue_leave(struct api_session *s)
 {
     Pb__Compare mine = PB__COMPARE__INIT;
-    mine.target = PB__COMPARE__COMPARE_TARGET__CREATE;
-    mine.target_union_case = PB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    mine.create_revision = s->create_revision;
+    mine.target = PB__COMPARE__COMPARE_TARGET__MOD;
+    mine.target_union_case = PB__COMPARE__TARGET_UNION_MOD_REVISION;
+    mine.mod_revision = s->mod_revision;
     mine.key = proto_binary(s->key);
     Pb__DeleteRangeRequest del = PB__DELETE_RANGE_REQUEST__INIT;
     del.key = proto_binary(s->key);

@@ -18,7 +18,7 @@ void api_session_fail(struct api_call *c, int err)
 void *api_session_new(struct grpc_call *call, size_t size)
 {
     /* The name is copied into the key, a Txn and the watches. */
-    enum { REQUEST_COPIES = 11 };
+    enum { REQUEST_COPIES = 13 };
     if (api_charge(call, REQUEST_COPIES * grpc_call_message(call).size)) {
         api_fail(call, API_OVER_LIMIT);
         return NULL;
@@ -163,8 +163,8 @@ static struct slice api_session_key_of(const struct api_session *s)
     return slice_of(text, s->prefix.size + (size_t)n);
 }
 
-/* Takes create revision and value from the existing key, which is
- * TxnResponse.responses[0].response_range.kvs[0]. */
+/* Takes the create revision from the existing key, which is
+ * TxnResponse.responses[1].response_range.kvs[0]. */
 static void session_key_existed(struct api_session *s)
 {
     struct slice txn = buf_slice(&s->base.out.body);
@@ -174,8 +174,7 @@ static void session_key_existed(struct api_session *s)
     struct slice kv = session_find_field(range, RANGE_RESPONSE_KVS).bytes;
     s->create_revision =
         (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
-    s->has_other_value =
-        !slice_eq(s->value, session_find_field(kv, KEY_VALUE_VALUE).bytes);
+    s->header_revision--; /* etcd reports the revision before the update. */
 }
 
 static void session_go_on(struct api_call *c)
@@ -183,11 +182,10 @@ static void session_go_on(struct api_call *c)
     api_session_of(c)->next(api_session_of(c));
 }
 
-/* The response may have a large value, so it is freed before the call waits. */
 static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
-    s->header_revision = s->create_revision = c->out.revision;
+    s->header_revision = s->create_revision = s->mod_revision = c->out.revision;
     /* A new key must be deleted if the call ends before its turn. An existing
      * key stays, because its owner may hold the lock. */
     s->queued = api_txn_succeeded(c);
@@ -219,6 +217,14 @@ void api_session_enter(struct api_session *s,
     put.lease = s->lease;
     Pb__RangeRequest get = PB__RANGE_REQUEST__INIT;
     get.key = proto_binary(s->key);
+    get.keys_only = true;
+    Pb__PutRequest claim = put;
+    claim.ignore_value = s->keeps_value;
+    claim.ignore_lease = true;
+    claim.lease = 0;
+    Pb__RequestOp rewrite = PB__REQUEST_OP__INIT;
+    rewrite.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    rewrite.request_put = &claim;
     Pb__RequestOp then = PB__REQUEST_OP__INIT, other = PB__REQUEST_OP__INIT;
     then.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
     then.request_put = &put;
@@ -227,8 +233,9 @@ void api_session_enter(struct api_session *s,
     Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
     txn.compare = (Pb__Compare *[]){&absent};
     txn.success = (Pb__RequestOp *[]){&then};
-    txn.failure = (Pb__RequestOp *[]){&other};
-    txn.n_compare = txn.n_success = txn.n_failure = 1;
+    txn.failure = (Pb__RequestOp *[]){&rewrite, &other};
+    txn.n_compare = txn.n_success = 1;
+    txn.n_failure = 2;
     api_session_write(s, &txn, apply_cost_put(s->key, s->value),
                       session_entered);
 }

@@ -24,10 +24,10 @@ struct api_session {
     struct slice prefix; /* "<name>/" */
     struct slice key;    /* "<name>/<lease in hex>" */
     int64_t create_revision;
-    /* Revision of the transaction that created the key. */
+    int64_t mod_revision; /* of this call's write to the key */
     int64_t header_revision;
-    bool has_other_value; /* the key existed before, but not with `value` */
-    bool queued;          /* the key must be deleted when the call ends */
+    bool keeps_value; /* An existing key does not get `value`. */
+    bool queued;      /* the key must be deleted when the call ends */
     bool has_waited;
     int gone; /* ERR_* of the call if its key is deleted while it waits */
     /* Watches the preceding key and the session's key. */
@@ -48,8 +48,9 @@ void *api_session_new(struct grpc_call *call, size_t size);
 /* Uses `lease`, or grants a new one if it is 0, then calls `next`. */
 void api_session_begin(struct api_session *s, int64_t lease,
                        void (*next)(struct api_session *s));
-/* Sets prefix and key, creates the key with s->value unless it exists, then
- * calls `next`. */
+/* Sets prefix and key, writes the key, then calls `next`. An existing key is
+ * written too, because an earlier call with this lease may have been canceled,
+ * and its deletion of the key may still be on its way. */
 void api_session_enter(struct api_session *s,
                        void (*next)(struct api_session *s));
 /* Waits until no older key exists, then calls `next`. The call fails with

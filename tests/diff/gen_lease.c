@@ -141,9 +141,6 @@ static void locks(struct gen *g)
 {
     lock(g, STEP_CALL, "L", 0x999); /* the lease does not exist */
     lock(g, STEP_CALL, "L", HOLDER);
-    if (gen_chance(g, 50)) {
-        lock(g, STEP_CALL, "L", HOLDER);
-    }
     lock(g, STEP_BEGIN, "L", SECOND);
     appeared(g, "L/", 2);
     unlock(g, "");

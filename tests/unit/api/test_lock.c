@@ -116,6 +116,28 @@ static void a_lock_canceled_before_its_turn_deletes_only_a_new_key(void **state)
     assert_true(has_key("l/1"));
 }
 
+static void a_late_cancellation_does_not_delete_the_key_of_a_retry(void **state)
+{
+    struct grpc_call earlier, canceled, retry;
+    struct list delayed;
+    grant(1);
+    grant(2);
+    lock_begin(&earlier, "l", 1);
+    lock_begin(&canceled, "l", 2);
+    call_end(&canceled);
+    assert_int_equal(count_of(&fake.proposals), 1);
+    list_init(&delayed);
+    list_move_all(&delayed, &fake.proposals);
+    delete_key("l/1");
+    lock_begin(&retry, "l", 2);
+    expect(&retry, GRPC_OK, "");
+    list_move_all(&fake.proposals, &delayed);
+    settle();
+    assert_true(has_key("l/2"));
+    call_end(&earlier);
+    call_end(&retry);
+}
+
 static void the_log_fails(void **state)
 {
     Pbl__LockRequest q = PBL__LOCK_REQUEST__INIT;
@@ -350,6 +372,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_log_fails),
+        TEST(a_late_cancellation_does_not_delete_the_key_of_a_retry),
         TEST(a_lock_canceled_before_its_turn_deletes_only_a_new_key),
         TEST(a_lock_keeps_no_value_while_it_waits_for_its_turn),
         TEST(the_read_after_the_wait_fails),
