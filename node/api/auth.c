@@ -329,6 +329,11 @@ static void propose_token(struct password_job *s)
     for (size_t i = 0; i < sizeof prefix; i++) {
         prefix[i] = (uint8_t)letters[prefix[i] % (sizeof letters - 1)];
     }
+    const struct api_config *config = &s->base.api->config;
+    auth_issue_etcd_tokens(
+        apply_auth(config->apply),
+        config->callbacks.has_etcd &&
+            config->callbacks.has_etcd(config->callbacks.ctx));
     struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,

@@ -31,22 +31,15 @@ struct slice api_token(const struct grpc_call *call)
     return api_without_bearer(t);
 }
 
-/* A simple token ends with the index of the entry that created it. True: this
- * member has not applied that entry yet. */
+/* Whether this member may not have applied the entry that created a simple
+ * token. A token from etcd has the index before that entry. */
 static bool auth_token_is_ahead(const struct api *a, struct slice token)
 {
-    uint64_t index = 0;
-    char text[24] = "";
-    size_t at = token.size;
-    while (at > 0 && token.data[at - 1] != '.') {
-        at--;
-    }
-    if (at == 0 || token.size - at >= sizeof text) {
-        return false;
-    }
-    memcpy(text, token.data + at, token.size - at);
-    return text_parse_u64(text, 10, &index) == 0 &&
-           index > replica_status(a->config.replica)->applied;
+    const struct raft_status *now = replica_status(a->config.replica);
+    struct slice letters;
+    uint64_t index = auth_token_split(token, &letters);
+    return index > now->applied ||
+           (index == now->applied && index < now->last_index);
 }
 
 /* The user of a token. ERR_AGAIN: the entry that created the token may not be
@@ -198,11 +191,12 @@ uint64_t api_auth_revision(const struct api *a)
  * other errors in a request, and Watch, Lock and Election report a bad token in
  * their own way. Here the call only waits until this member can know the
  * token. */
-static int auth_wait_for_token(const struct api *a,
-                               const struct grpc_call *call)
+static int auth_wait_for_token(struct api *a, const struct grpc_call *call)
 {
-    return !auth_signer(apply_auth(a->config.apply)) &&
-                   auth_token_is_ahead(a, api_token(call))
+    struct slice token = api_token(call);
+    struct auth_caller who;
+    return auth_token_is_ahead(a, token) &&
+                   auth_find_token_user(a, token, &who) == ERR_AGAIN
                ? ERR_AGAIN
                : 0;
 }

@@ -264,6 +264,17 @@ const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
     return node_survey_has(n, refresh) ? survey_make_view(n, arena) : NULL;
 }
 
+bool node_survey_has_etcd(void *ctx)
+{
+    const struct node *n = ctx;
+    for (uint32_t i = 0; i < n->survey->peer_count; i++) {
+        if (n->survey->peers[i]->program == SURVEY_ETCD) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A cluster gets the ID of its history when all members are cofre 0.2 or later.
  * A member that has never started runs no program yet. */
 int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)

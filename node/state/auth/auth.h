@@ -117,6 +117,10 @@ int auth_check_token(struct auth *a, struct slice token, uint64_t now_ms,
 /* The key for signing a token after the entry of a login was applied; NULL:
  * tokens are simple, and the entry's response contains one. */
 struct jwt *auth_signer(const struct auth *a);
+/* Selects the form of new simple tokens; see tokens.c. */
+void auth_issue_etcd_tokens(struct auth *a, bool is_on);
+/* Returns the index at the end of a simple token; 0: it is malformed. */
+uint64_t auth_token_split(struct slice token, struct slice *ret_letters);
 struct jwt *jwt_ref(struct jwt *j);
 void jwt_unref(struct jwt *j); /* NULL is fine */
 /* Appends a signed token. May be called on any thread, since signing can take

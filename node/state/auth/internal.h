@@ -66,6 +66,7 @@ struct auth_table {
 };
 
 struct auth {
+    bool issues_etcd_tokens;
     struct kvdb *db;
     bool is_on;
     uint64_t revision;

@@ -2,7 +2,11 @@
  * Simple tokens: random letters, and the index of the entry that created them,
  * so that a member that has not applied this entry yet can wait for it. Each
  * member removes tokens that it has not received for the TTL.
+ *
+ * etcd uses the index before that entry, and older versions of cofre accept
+ * only the entry's own. Both forms are valid here.
  */
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "auth/internal.h"
@@ -10,11 +14,14 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-/* `text` is the token, followed by the user's name. */
+enum { INDEX_DIGITS_MAX = 19 };
+
+/* `text` is the token's letters, followed by the user's name. */
 struct token {
     struct table_link link;
     struct list order; /* in auth.token_order */
     uint64_t used_ms;
+    uint64_t index;
     size_t token_size;
     size_t user_size;
     uint8_t text[];
@@ -71,14 +78,36 @@ void auth_token_add(struct auth *a, struct slice user, struct slice prefix,
 {
     drop_expired_tokens(a, now_ms);
     buf_printf(ret_token, "%.*s.%llu", (int)prefix.size,
-               (const char *)prefix.data, (unsigned long long)index);
-    struct token *t = mem_alloc(sizeof *t + ret_token->size + user.size);
+               (const char *)prefix.data,
+               (unsigned long long)(index - a->issues_etcd_tokens));
+    struct token *t = mem_alloc(sizeof *t + prefix.size + user.size);
     *t = (struct token){.used_ms = now_ms,
-                        .token_size = ret_token->size,
+                        .index = index,
+                        .token_size = prefix.size,
                         .user_size = user.size};
-    proto_copy(proto_copy(t->text, buf_slice(ret_token)), user);
+    proto_copy(proto_copy(t->text, prefix), user);
     table_add(&a->tokens, &t->link, table_hash(token_of(t)));
     list_append(&a->token_order, &t->order);
+}
+
+void auth_issue_etcd_tokens(struct auth *a, bool is_on)
+{
+    a->issues_etcd_tokens = is_on;
+}
+
+uint64_t auth_token_split(struct slice token, struct slice *ret_letters)
+{
+    uint64_t index = 0, scale = 1;
+    size_t at = token.size;
+    for (; at > 0 && token.size - at < INDEX_DIGITS_MAX &&
+           isdigit(token.data[at - 1]);
+         at--, scale *= 10) {
+        index += scale * (uint64_t)(token.data[at - 1] - '0');
+    }
+    bool is_valid =
+        index && at > 0 && token.data[at - 1] == '.' && token.data[at] != '0';
+    *ret_letters = slice_of(token.data, is_valid ? at - 1 : 0);
+    return is_valid ? index : 0;
 }
 
 int auth_check_token(struct auth *a, struct slice token, uint64_t now_ms,
@@ -89,10 +118,14 @@ int auth_check_token(struct auth *a, struct slice token, uint64_t now_ms,
                          &ret_who->revision);
     }
     ret_who->revision = a->revision;
-    struct table_link *it = table_find(&a->tokens, table_hash(token));
+    struct slice letters;
+    uint64_t index = auth_token_split(token, &letters);
+    struct table_link *it =
+        index ? table_find(&a->tokens, table_hash(letters)) : NULL;
     for (; it; it = table_next(it)) {
         struct token *t = container_of(it, struct token, link);
-        if (!slice_eq(token_of(t), token)) {
+        if (!slice_eq(token_of(t), letters) ||
+            (index != t->index && index + 1 != t->index)) {
             continue;
         }
         if (is_token_expired(a, t, now_ms)) {

@@ -339,3 +339,20 @@ move_to() { # program numbers...
         is here "$(ctl_on "$i" get "/after/$i" --print-value-only)"
     done
 }
+
+@test "cofre and etcd accept each other's tokens" {
+    local issuer
+    PROGRAM=$ETCD start_cluster 1 --bcrypt-cost 4
+    member_add 2 --learner
+    learns_and_votes 2
+    ctl_on 1 user add root:pw
+    ctl_on 1 auth enable
+    is_accepted() { # ISSUER
+        local token i
+        token=$(curl -sf "$(node_url "$1")/v3/auth/authenticate" -d '{"name":"root","password":"pw"}' | jq -r .token)
+        for i in 1 2; do
+            curl -sf -H "Authorization: $token" "$(node_url "$i")/v3/kv/range" -d '{"key":"eA=="}' || return 1
+        done
+    }
+    for issuer in 1 2; do wait_for 10 is_accepted "$issuer"; done
+}
