@@ -75,7 +75,7 @@ RUNS ?= 2000
 SEED ?= 1
 JOBS ?= $(shell nproc)
 FLIPS ?= 1000
-SIM_SERVER := history/epochs replica_callbacks membership/conf store/store membership/committed leadership/health membership/witness member/accessors member/member_list store/boot_log snapshots/offer start/boot_replica snapshots/snapshot_in snapshots/snapshot_out repair/repair_source
+SIM_SERVER := history/epochs replica_callbacks membership/conf store/store store/unreadable membership/committed leadership/health membership/witness member/accessors member/member_list store/boot_log snapshots/offer start/boot_replica snapshots/snapshot_in snapshots/snapshot_out repair/repair_source
 SIM_MODULES := flush_rule formation proto net http1 raft health replica wal snapshot kvdb mvcc lease auth watch apply peer witness
 define simulator
 $(BUILD)/sim.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/sim/*.c)) $(SIM_SERVER:%=$(BUILD)/$(1)/node/server/%.o) $(call archives,$(1),$(SIM_MODULES)) | $(LLHTTP)
