@@ -86,8 +86,8 @@ LONGEST=(checkout/{systems,release} hosts/hostip_guides compatibility/{mixed,upg
     console/{pages,status} hosts/{operations,production} witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
 
-# Slow files about packaging and presentation, with the paths that they test. Tests of data
-# safety must not be listed here.
+# Slow files about packaging, presentation and other programs, with the paths that they test. Tests
+# of data safety must not be listed here.
 declare -A SUBJECTS=(
     [containers/walkthrough]='compose.yml Dockerfile deploy'
     [containers/service]='compose.yml Dockerfile deploy'
@@ -96,7 +96,16 @@ declare -A SUBJECTS=(
     [hosts/package]='deploy'
     [chart/values]='helm'
     [chart/pods]='helm deploy'
+    [chart/parents]='helm'
+    [chart/templates]='helm'
+    [containers/image]='Dockerfile deploy'
+    [containers/offline]='Dockerfile deploy'
     [console/pages]='node/features/console'
+    [console/status]='node/features/console node/consensus/findings'
+    [load/top]='node/features/load client/cli'
+    [discovery/srv]='node/features/discovery node/wire deploy/init/discover.sh'
+    [gateway/kv_proxies]='node/features/gateway node/wire'
+    [library/programs]='client/lib client/include client/python tests/library'
     [cofrectl/compare]='client/cli'
 )
 
