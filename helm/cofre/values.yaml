@@ -58,8 +58,13 @@ auth:
     # Creates the root user and enables authentication, on install or on a later
     # upgrade. Setting it back to false does not disable authentication.
     create: false
-    # A Secret with the root password, which the nodes need to repair the
-    # cluster.
+    # The pods and jobs act as root with the peer certificate, instead of the
+    # password. Any other certificate from its CA identifies the user in its
+    # common name. Requires `auth.peer.allowedHostname`, and the same Secret for
+    # clients and peers.
+    memberCertAuth: false
+    # A Secret with the root password. With `memberCertAuth`, it is only the
+    # initial password.
     existingSecret: ""
     # The key of the password in that Secret.
     existingSecretPasswordKey: etcd-root-password
@@ -101,6 +106,9 @@ auth:
     # The file name of the CA certificate in the Secret. Defaults to `ca.crt`
     # with `enableAuthentication`, and to none otherwise.
     caFilename: ""
+    # The file name of a certificate revocation list in the Secret. With
+    # `auth.rbac.memberCertAuth`, it also applies to peers.
+    crlFilename: ""
   peer:
     # Enables TLS between nodes.
     secureTransport: false
@@ -452,4 +460,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 2
+valuesRevision: 3

@@ -61,3 +61,14 @@ teardown() {
     kube create job --from=cronjob/cofre-backup now
     kube wait --for=condition=complete job/now --timeout=120s
 }
+
+@test "an existing release switches to the member certificate, and needs the password no more" {
+    upgrade cofre --reuse-values --set replicas=3
+    wait_for 120 has_voters cofre-0 3
+    upgrade cofre --reuse-values \
+        --set "auth.rbac.memberCertAuth=true,auth.peer.allowedHostname=cofre.$NS.svc.cluster.local"
+    kube exec -i cofre-0 -- cofrectl user passwd root --interactive=false <<<changed
+    "$HELM" -n "$NS" test cofre --timeout=120s
+    kube create job --from=cronjob/cofre-backup later
+    kube wait --for=condition=complete job/later --timeout=120s
+}

@@ -20,6 +20,7 @@ imagePullSecrets: []
 auth:
   rbac:
     create: false
+    memberCertAuth: false
     existingSecret: ""
     existingSecretPasswordKey: etcd-root-password
     rootPassword: ""
@@ -39,6 +40,7 @@ auth:
     certFilename: cert.pem
     certKeyFilename: key.pem
     caFilename: ""
+    crlFilename: ""
   peer:
     secureTransport: false
     allowPlaintext: false
@@ -200,4 +202,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 2
+valuesRevision: 3

@@ -13,6 +13,7 @@
 {{- end -}}
 {{- include "cofre.checkTLS" . -}}
 {{- include "cofre.checkUsers" . -}}
+{{- include "cofre.checkCertificateUsers" .Values.auth -}}
 {{- include "cofre.checkSnapshots" . -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hostname) -}}
 {{- fail "ingress.enabled requires ingress.hostname" -}}
@@ -75,6 +76,21 @@ an API server is a non-empty map even if it has no items. */}}
 {{- end -}}
 {{- if and (eq .Values.auth.token.type "jwt") (not .Values.auth.token.privateKey.existingSecret) -}}
 {{- fail "auth.token.type=jwt requires auth.token.privateKey.existingSecret, a Secret with the signing key" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the values under auth. With memberCertAuth, the client port trusts the peers' CA, and
+the jobs find the peer certificate in the client Secret. */}}
+{{- define "cofre.checkCertificateUsers" -}}
+{{- if .rbac.memberCertAuth -}}
+{{- if not (and .rbac.create .peer.allowedHostname) -}}
+{{- fail "auth.rbac.memberCertAuth requires auth.rbac.create and auth.peer.allowedHostname" -}}
+{{- end -}}
+{{- if not (and (include "cofre.hasSecret" .client) (eq .client.existingSecret .peer.existingSecret) (eq (include "cofre.caFilename" .client) (include "cofre.caFilename" .peer))) -}}
+{{- fail "auth.rbac.memberCertAuth requires the same existingSecret and caFilename under auth.client and auth.peer, without useAutoTLS" -}}
+{{- end -}}
+{{- else if and .client.crlFilename (not .client.enableAuthentication) -}}
+{{- fail "auth.client.crlFilename requires auth.client.enableAuthentication or auth.rbac.memberCertAuth" -}}
 {{- end -}}
 {{- end -}}
 

@@ -2,6 +2,7 @@
 {{- define "cofre.clientEnvironment" -}}
 {{- $ := index . 0 -}}
 {{- $client := $.Values.auth.client -}}
+{{- $asMember := all $.Values.auth.rbac.memberCertAuth -}}
 {{- if $client.secureTransport }}
 {{- with include "cofre.trustedFilename" $ }}
 - name: ETCDCTL_CACERT
@@ -13,26 +14,31 @@
 - name: ETCDCTL_INSECURE_SKIP_TLS_VERIFY
   value: "true"
 {{- end }}
-{{- if $client.enableAuthentication }}
+{{- if or $client.enableAuthentication $asMember }}
+{{- $files := ternary $.Values.auth.peer $client $asMember }}
 - name: ETCDCTL_CERT
-  value: /certificates/client/{{ $client.certFilename }}
+  value: /certificates/client/{{ $files.certFilename }}
 - name: ETCDCTL_KEY
-  value: /certificates/client/{{ $client.certKeyFilename }}
+  value: /certificates/client/{{ $files.certKeyFilename }}
 {{- end }}
 {{- end }}
 {{- with index . 1 }}
 - name: ETCDCTL_ENDPOINTS
   value: {{ toYaml . }}
 {{- end }}
-{{- if $.Values.auth.rbac.create }}
+{{- if and $.Values.auth.rbac.create (not $asMember) }}
 - name: ETCDCTL_USER
   value: root
+{{ include "cofre.passwordEnvironment" $ }}
+{{- end }}
+{{- end -}}
+
+{{- define "cofre.passwordEnvironment" -}}
 - name: ETCDCTL_PASSWORD
   valueFrom:
     secretKeyRef:
       name: {{ include "cofre.passwordSecret" $ | toYaml }}
       key: {{ toYaml $.Values.auth.rbac.existingSecretPasswordKey }}
-{{- end }}
 {{- end -}}
 
 {{/* The labels and annotations of a job's pod. Takes a list: the context, the job's name,
@@ -155,6 +161,10 @@ spec:
 {{- if .Values.auth.rbac.create }}
 - name: COFRE_USERS
   value: "on"
+{{- end }}
+{{- if .Values.auth.rbac.memberCertAuth }}
+# Only --auth-file reads it: without ETCDCTL_USER, nothing logs in.
+{{ include "cofre.passwordEnvironment" . }}
 {{- end }}
 {{- if .Values.auth.rbac.usersSecret }}
 {{- if not .Values.auth.rbac.create }}{{ fail "auth.rbac.usersSecret requires auth.rbac.create=true" }}{{ end }}

@@ -35,12 +35,20 @@ certificate, and Prometheus may not be able to reach the client port. */}}
 {{- define "cofre.tlsFlags" -}}
 {{- $client := .Values.auth.client -}}
 {{- $peer := .Values.auth.peer -}}
+{{- /* --member-cert-auth applies the peers' files to both ports, and requires identical paths. */ -}}
+{{- $side := ternary "peer" "client" (all .Values.auth.rbac.memberCertAuth) -}}
 {{- if include "cofre.hasSecret" $client }}
 - --cert-file=/certificates/client/{{ $client.certFilename }}
 - --key-file=/certificates/client/{{ $client.certKeyFilename }}
 {{- if $client.enableAuthentication }}
 - --client-cert-auth
-- --trusted-ca-file=/certificates/client/{{ include "cofre.caFilename" $client }}
+- --trusted-ca-file=/certificates/{{ $side }}/{{ include "cofre.caFilename" $client }}
+{{- end }}
+{{- with $client.crlFilename }}
+- --{{ $side }}-crl-file=/certificates/{{ $side }}/{{ . }}
+{{- end }}
+{{- if .Values.auth.rbac.memberCertAuth }}
+- --member-cert-auth
 {{- end }}
 {{- else if $client.secureTransport }}
 - --auto-tls

@@ -14,6 +14,7 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
+{{- if not .memberCertAuth }}
 # The pods enable authentication before they serve clients. This Job makes Helm wait for
 # that, and fail if root has a different password.
 apiVersion: batch/v1
@@ -27,5 +28,6 @@ spec:
   backoffLimit: 3
   template:
     {{- include "cofre.clientPod" (dict "context" $ "name" "users" "command" (list "cofre-users")) | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- end }}

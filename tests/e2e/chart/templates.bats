@@ -158,6 +158,29 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$(objects --set auth.rbac.usersSecret=users 2>&1)" "usersSecret requires"
 }
 
+@test "only memberCertAuth makes the peer certificate root, and then no pod logs in" {
+    local side values=auth.rbac.create=true,auth.rbac.rootPassword=p,backup.enabled=true,defrag.enabled=true
+    values+=,auth.peer.allowedHostname=n,auth.peer.certFilename=peer.pem,auth.client.crlFilename=crl
+    for side in auth.client auth.peer; do
+        values+=,$side.secureTransport=true,$side.existingSecret=s,$side.enableAuthentication=true
+    done
+    run -0 render --set "$values"
+    has "$output" --client-crl-file=/certificates/client/crl
+    run ! grep member-cert-auth <<<"$output"
+    values+=,auth.rbac.memberCertAuth=true
+    run -0 objects --set "$values"
+    has "$output" --member-cert-auth
+    has "$output" --trusted-ca-file=/certificates/peer/ca.crt
+    has "$output" --peer-crl-file=/certificates/peer/crl
+    is 1 "$(grep -c ETCDCTL_PASSWORD <<<"$output")"
+    is true "$(jq '[.. | .env? // empty | from_entries] | length == 5 and
+        all(.ETCDCTL_CERT == "/certificates/client/peer.pem" and .ETCDCTL_USER == null)' <<<"$output")"
+    refuses "and auth.peer.allowedHostname" "$values,auth.peer.allowedHostname="
+    refuses "the same existingSecret" "$values,auth.peer.existingSecret=other"
+    refuses "the same existingSecret" "$values,auth.peer.caFilename=other"
+    refuses "crlFilename requires" auth.client.crlFilename=crl
+}
+
 @test "TLS: the kubelet's probes work without a certificate" {
     local all
     all=$(tls client existingSecret=web enableAuthentication=true)
