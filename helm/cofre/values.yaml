@@ -152,7 +152,8 @@ persistentVolumeClaimRetentionPolicy:
   # Enables the next two settings. If false, Kubernetes keeps all volumes.
   enabled:
   # Whether to `Retain` or `Delete` volumes on scale-down. With `Delete`,
-  # `kubectl scale --replicas=0` deletes all data.
+  # `kubectl scale --replicas=0` deletes all data. Argo CD and `helm template`
+  # always use `Retain`.
   whenScaled: Retain
   # Whether to `Retain` or `Delete` volumes when the release is uninstalled.
   whenDeleted: Retain

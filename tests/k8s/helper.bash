@@ -99,6 +99,14 @@ lose_volume() { # POD
     wait_for 120 is_another "$1" "$uid"
 }
 
+# Gives the pods a command that does not exist, so that they stay down.
+break_pods() { # POD...
+    kube patch statefulset cofre --type=json -p '[
+        {"op": "replace", "path": "/spec/updateStrategy", "value": {"type": "OnDelete"}},
+        {"op": "replace", "path": "/spec/template/spec/containers/0/command", "value": ["/none"]}]'
+    kube delete pod "$@"
+}
+
 is_gone() { # POD
     ! kube get pod "$1" >/dev/null 2>&1
 }
@@ -131,15 +139,19 @@ image_with() {
 # ---- continuous writes
 
 # A write without an answer is not repeated, because it may have been applied.
-writer_start() { # RELEASE
+writer_create() { # HOST FLAG...
     # shellcheck disable=SC2016 # for the pod's shell
     run_pod writer sh -c 'n=0
         while :; do
             n=$((n + 1))
-            ! etcdctl --endpoints="$0:2379" --command-timeout=3s \
+            ! etcdctl --endpoints="$0:2379" --command-timeout=3s "$@" \
                 put "/w/$n" "$n" >/dev/null 2>&1 || echo "$n"
             sleep 0.1
-        done' "$1"
+        done' "$@"
+}
+
+writer_start() { # RELEASE
+    writer_create "$1"
     wait_for 120 writes_beyond 3
 }
 

@@ -76,14 +76,6 @@ teardown() {
     nothing_lost cofre-0
 }
 
-# Gives the pods a command that does not exist, so that they stay down.
-break_pods() { # POD...
-    kube patch statefulset cofre --type=json -p '[
-        {"op": "replace", "path": "/spec/updateStrategy", "value": {"type": "OnDelete"}},
-        {"op": "replace", "path": "/spec/template/spec/containers/0/command", "value": ["/none"]}]'
-    kube delete pod "$@"
-}
-
 has_ready() { # COUNT
     is "$1" "$(kube get statefulset cofre -o 'jsonpath={.status.readyReplicas}')"
 }

@@ -54,10 +54,15 @@ out by mistake. Takes a list: the context and the existing StatefulSet. */}}
 
 {{/* Non-empty if nodes without peer TLS may turn it off in a cluster that has it. "helm rollback"
 needs this, because it cannot set a value. It is safe only where cofre.checkPlaintext can see the
-cluster; under "helm template" and Argo CD, the nodes reject the change themselves. A list from
-an API server is a non-empty map even if it has no items. */}}
+cluster; under "helm template" and Argo CD, the nodes reject the change themselves. */}}
 {{- define "cofre.allowsPlaintext" -}}
-{{- if or .Values.auth.peer.allowPlaintext (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}yes{{ end -}}
+{{- if or .Values.auth.peer.allowPlaintext (include "cofre.seesCluster" .) }}yes{{ end -}}
+{{- end -}}
+
+{{/* Non-empty if lookup works. A list from an API server is a non-empty map even if it has no
+items. */}}
+{{- define "cofre.seesCluster" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}yes{{ end -}}
 {{- end -}}
 
 {{- define "cofre.checkUsers" -}}

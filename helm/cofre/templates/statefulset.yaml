@@ -25,6 +25,11 @@ spec:
   updateStrategy: {{- toYaml .Values.updateStrategy | nindent 4 }}
   {{- with .Values.persistentVolumeClaimRetentionPolicy }}
   {{- if .enabled }}
+  {{- if and (eq (toString .whenScaled) "Delete") (not $set) (not (include "cofre.seesCluster" $)) }}
+  {{- $_ := set . "whenScaled" "Retain" }}
+  # whenScaled=Delete is not applied: without access to the cluster, the chart cannot check a
+  # scale-down, and pods that cannot leave may have the only copies of recent writes.
+  {{- end }}
   persistentVolumeClaimRetentionPolicy: {{- toYaml (omit . "enabled") | nindent 4 }}
   {{- end }}
   {{- end }}

@@ -223,6 +223,15 @@ teardown() {
     has "$(render --dry-run=server)" ETCD_PEER_ALLOW_PLAINTEXT
 }
 
+@test "without lookup, a scale-down deletes no volumes" {
+    local policy=persistentVolumeClaimRetentionPolicy
+    policy=$policy.enabled=true,$policy.whenScaled=Delete
+    has "$(render --set "$policy")" "whenScaled: Retain"
+    cd "$BATS_TEST_TMPDIR"
+    api_objects_start
+    has "$(render --set "$policy" --dry-run=server)" "whenScaled: Delete"
+}
+
 # The API server adds these defaults inside lists and structures that are compared as a whole, and
 # drops stringData and empty labels.
 @test "objects are rendered as the API server stores them" {
