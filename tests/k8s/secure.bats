@@ -72,3 +72,12 @@ teardown() {
     kube create job --from=cronjob/cofre-backup later
     kube wait --for=condition=complete job/later --timeout=120s
 }
+
+@test "an upgrade that enables authentication creates the users in the file" {
+    kube create secret generic users \
+        --from-literal='users.yaml=users: {root: {password-env: ETCDCTL_PASSWORD}, app: {no-password: true}}'
+    install cofre-open
+    upgrade cofre-open --set auth.rbac.create=true,auth.rbac.existingSecret=root,auth.rbac.usersSecret=users
+    has "$(on cofre-open-0 cofrectl auth status)" "Status: true"
+    on cofre-open-0 cofrectl user get app
+}

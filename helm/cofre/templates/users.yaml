@@ -14,7 +14,9 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
-{{- if not .memberCertAuth }}
+{{- /* With memberCertAuth, the password may be outdated. With usersSecret, the Job could enable
+authentication before a restarted pod does, and the file would never be applied. */}}
+{{- if not (or .memberCertAuth .usersSecret) }}
 # The pods enable authentication before they serve clients. This Job makes Helm wait for
 # that, and fail if root has a different password.
 apiVersion: batch/v1
