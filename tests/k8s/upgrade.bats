@@ -59,7 +59,8 @@ teardown() {
     run chart upgrade cofre --reset-then-reuse-values --set "$size"
     [ "$status" != 0 ]
     kube delete statefulset cofre --cascade=orphan
-    upgrade cofre --reset-then-reuse-values --set "$size,replicas=3"
+    # Keeps the first chart's default, since a new one would restart the pods.
+    upgrade cofre --reset-then-reuse-values --set "$size,replicas=3,terminationGracePeriodSeconds=30"
     wait_for 120 has_voters cofre-0 3
     is "$uid" "$(uid_of cofre-0)"
     nothing_lost cofre-0
