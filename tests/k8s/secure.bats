@@ -61,3 +61,23 @@ teardown() {
     kube create job --from=cronjob/cofre-backup now
     kube wait --for=condition=complete job/now --timeout=120s
 }
+
+@test "an existing release switches to the member certificate, and needs the password no more" {
+    upgrade cofre --reuse-values --set replicas=3
+    wait_for 120 has_voters cofre-0 3
+    upgrade cofre --reuse-values \
+        --set "auth.rbac.memberCertAuth=true,auth.peer.allowedHostname=cofre.$NS.svc.cluster.local"
+    kube exec -i cofre-0 -- cofrectl user passwd root --interactive=false <<<changed
+    "$HELM" -n "$NS" test cofre --timeout=120s
+    kube create job --from=cronjob/cofre-backup later
+    kube wait --for=condition=complete job/later --timeout=120s
+}
+
+@test "an upgrade that enables authentication creates the users in the file" {
+    kube create secret generic users \
+        --from-literal='users.yaml=users: {root: {password-env: ETCDCTL_PASSWORD}, app: {no-password: true}}'
+    install cofre-open
+    upgrade cofre-open --set auth.rbac.create=true,auth.rbac.existingSecret=root,auth.rbac.usersSecret=users
+    has "$(on cofre-open-0 cofrectl auth status)" "Status: true"
+    on cofre-open-0 cofrectl user get app
+}

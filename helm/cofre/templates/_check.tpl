@@ -13,6 +13,7 @@
 {{- end -}}
 {{- include "cofre.checkTLS" . -}}
 {{- include "cofre.checkUsers" . -}}
+{{- include "cofre.checkCertificateUsers" .Values.auth -}}
 {{- include "cofre.checkSnapshots" . -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hostname) -}}
 {{- fail "ingress.enabled requires ingress.hostname" -}}
@@ -53,10 +54,15 @@ out by mistake. Takes a list: the context and the existing StatefulSet. */}}
 
 {{/* Non-empty if nodes without peer TLS may turn it off in a cluster that has it. "helm rollback"
 needs this, because it cannot set a value. It is safe only where cofre.checkPlaintext can see the
-cluster; under "helm template" and Argo CD, the nodes reject the change themselves. A list from
-an API server is a non-empty map even if it has no items. */}}
+cluster; under "helm template" and Argo CD, the nodes reject the change themselves. */}}
 {{- define "cofre.allowsPlaintext" -}}
-{{- if or .Values.auth.peer.allowPlaintext (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}yes{{ end -}}
+{{- if or .Values.auth.peer.allowPlaintext (include "cofre.seesCluster" .) }}yes{{ end -}}
+{{- end -}}
+
+{{/* Non-empty if lookup works. A list from an API server is a non-empty map even if it has no
+items. */}}
+{{- define "cofre.seesCluster" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}yes{{ end -}}
 {{- end -}}
 
 {{- define "cofre.checkUsers" -}}
@@ -75,6 +81,21 @@ an API server is a non-empty map even if it has no items. */}}
 {{- end -}}
 {{- if and (eq .Values.auth.token.type "jwt") (not .Values.auth.token.privateKey.existingSecret) -}}
 {{- fail "auth.token.type=jwt requires auth.token.privateKey.existingSecret, a Secret with the signing key" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the values under auth. With memberCertAuth, the client port trusts the peers' CA, and
+the jobs find the peer certificate in the client Secret. */}}
+{{- define "cofre.checkCertificateUsers" -}}
+{{- if .rbac.memberCertAuth -}}
+{{- if not (and .rbac.create .peer.allowedHostname) -}}
+{{- fail "auth.rbac.memberCertAuth requires auth.rbac.create and auth.peer.allowedHostname" -}}
+{{- end -}}
+{{- if not (and (include "cofre.hasSecret" .client) (eq .client.existingSecret .peer.existingSecret) (eq (include "cofre.caFilename" .client) (include "cofre.caFilename" .peer))) -}}
+{{- fail "auth.rbac.memberCertAuth requires the same existingSecret and caFilename under auth.client and auth.peer, without useAutoTLS" -}}
+{{- end -}}
+{{- else if and .client.crlFilename (not .client.enableAuthentication) -}}
+{{- fail "auth.client.crlFilename requires auth.client.enableAuthentication or auth.rbac.memberCertAuth" -}}
 {{- end -}}
 {{- end -}}
 
