@@ -116,8 +116,7 @@ static void note_changes(struct replica *r)
     } else if (now->leader != 0) {
         r->leaderless_since_ms = 0;
     }
-    if (now->leader != 0 && r->last_leader != 0 &&
-        now->leader != r->last_leader) {
+    if (now->leader != 0 && now->leader != r->last_leader) {
         replica_reads_fail(r, ERR_LEADER_CHANGED);
     }
     if (now->leader != 0 && now->leader != before.leader) {
