@@ -201,6 +201,27 @@ static void init_write_context(const struct init *c, const struct init_hosts *h)
 
 /* ---- a host's directory ---- */
 
+/* Removes `export`, because systemd ignores a line that begins with it. */
+static const char *init_read_settings(const struct init *c)
+{
+    static const char word[] = "export";
+    char *text = init_read_text(c, "settings.env"), *to = text;
+    for (const char *line = text; *line;) {
+        const char *first = line + strspn(line, " \t");
+        if (strncmp(first, word, strlen(word)) == 0) {
+            size_t blanks = strspn(first + strlen(word), " \t");
+            line = blanks ? first + strlen(word) + blanks : line;
+        }
+        size_t size = strcspn(line, "\n");
+        size += line[size] == '\n';
+        memmove(to, line, size);
+        to += size;
+        line += size;
+    }
+    *to = '\0';
+    return text;
+}
+
 /* One job writes to a shared destination. Without one, each host keeps its own
  * backups. */
 static void init_write_settings(const struct init *c,
@@ -219,15 +240,14 @@ static void init_write_settings(const struct init *c,
                 init_join_hosts(c->arena, h, ",", false),
                 i == 0 || !*shared ? "backup" : "",
                 *shared ? shared : LOCAL_BACKUPS,
-                *shared == '/' ? shared : LOCAL_BACKUPS,
-                init_read_text(c, "settings.env"));
+                *shared == '/' ? shared : LOCAL_BACKUPS, init_read_settings(c));
 }
 
 static void init_write_host(const struct init *c, const char *host,
                             struct slice users)
 {
     static const char *const copies[] = {"trusted.pem", CLI_CERT_CRL,
-                                         "backup.pub"};
+                                         "trust.log", "backup.pub"};
     init_printf(c, host, "id", "%s %s\n", init_read_text(c, "id"), host);
     for (size_t i = 0; i < sizeof copies / sizeof *copies; i++) {
         init_write(c, host, copies[i], init_read(c, INIT_OPERATOR, copies[i]));
@@ -314,6 +334,7 @@ static void init_run(struct cli *x, int argc, char **argv)
             arena_printf(c.arena, "%s/%s", root, hosts.list[i]));
         init_issue(&c, hosts.list[i]);
     }
+    init_log_trust(&c);
     for (size_t i = 0; i < hosts.count; i++) {
         init_write_host(&c, hosts.list[i], buf_slice(&users));
         init_write_settings(&c, &hosts, i);

@@ -42,6 +42,9 @@ void init_printf(const struct init *c, const char *owner, const char *name,
 /* ---- init_certificates.c ---- */
 /* Creates the CA or takes a step of its rotation, and sets c->ca. */
 void init_open_ca(struct init *c, const char *rotation_step);
+/* Adds the current state to trust.log. A host rejects a directory whose log
+ * lacks the state that the host has installed. */
+void init_log_trust(const struct init *c);
 /* Creates or renews the certificate of a host, or root's for INIT_OPERATOR. */
 void init_issue(const struct init *c, const char *owner);
 /* Revokes every certificate that a host or the operator has ever had. */

@@ -5,6 +5,7 @@
  *   ca.state             the number of rotation steps taken so far
  *   ca.pem, ca.key       links to the CA that signs, for the cert commands
  *   trusted.pem          the CAs that nodes and clients must trust
+ *   trust.log            a line for each state of the CAs and the revocations
  *   issued/OWNER         all certificates that a host or the operator has had
  *   retired-XXXXXX/      a key or a host's directory that is no longer used
  */
@@ -12,6 +13,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/crc32c.h"
 #include "base/err.h"
 #include "base/text.h"
 #include "init.h"
@@ -138,6 +140,21 @@ void init_open_ca(struct init *c, const char *rotation_step)
         printf("The CA is being rotated. Install this step on all hosts before "
                "--rotate-ca %s.\n",
                step_names[(count + 1) % STEPS]);
+    }
+}
+
+void init_log_trust(const struct init *c)
+{
+    struct slice cas = init_read(c, INIT_OPERATOR, "trusted.pem"),
+                 revoked = init_read(c, INIT_OPERATOR, CLI_CERT_CRL);
+    const char *log = init_read_text(c, "trust.log"),
+               *line = arena_printf(c->arena, "%s %08" PRIx32 " %08" PRIx32,
+                                    init_read_text(c, "ca.state"),
+                                    crc32c(0, cas.data, cas.size),
+                                    crc32c(0, revoked.data, revoked.size));
+    if (!slice_ends(slice_str(log), slice_str(line))) {
+        init_printf(c, INIT_OPERATOR, "trust.log", "%s%s%s\n", log,
+                    *log ? "\n" : "", line);
     }
 }
 

@@ -35,9 +35,13 @@ install_files() { # OWNER
     if [ ! -e /etc/cofre/kind ] && [ -e /var/lib/cofre/data/member ]; then
         fail "/var/lib/cofre/data belongs to an earlier installation; stop that node, and move its data away"
     fi
+    if [ -s /etc/cofre/trust.log ] && ! grep -qxF "$(tail -n 1 /etc/cofre/trust.log)" "$here/trust.log"; then
+        fail "these files come from an outdated copy of operator/, and would undo a revocation or a CA rotation.
+Use the current copy. If it is lost, delete /etc/cofre/trust.log, and repeat those changes."
+    fi
     # Root runs manage and Compose, so the node must not be able to change their files.
     install -d -m 755 /etc/cofre
-    for file in id trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
+    for file in id trust.log trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
         case $file in
         manage) install -m 700 "$here/$file" /etc/cofre/new ;;
         *) install -m 640 -g "$1" "$here/$file" /etc/cofre/new ;;

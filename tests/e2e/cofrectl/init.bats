@@ -69,3 +69,18 @@ init() {
     run ! init
     [ ! -e operator/ca-1.key ]
 }
+
+@test "settings can be pasted from a shell" {
+    printf 'export A=1\n \texport  B="export 2"\nexported=3\n' >operator/settings.env
+    init
+    is $'A=1\nB="export 2"\nexported=3' "$(tail -n 3 c.example/cofre.env)"
+}
+
+@test "only revocations and rotations make a copy outdated" {
+    local step
+    init d.example
+    is 1 "$(wc -l <c.example/trust.log)"
+    init --remove d.example
+    for step in trust sign finish; do init --rotate-ca "$step"; done
+    is 5 "$(sort -u c.example/trust.log | wc -l)"
+}

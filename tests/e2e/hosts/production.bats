@@ -49,7 +49,10 @@ step_rotate_ca() {
 step_revoke_client() {
     rm -f app.pem app.key
     page "Add an application"
+    tar -C "cofre-cluster/$NET.$picked" -cf outdated.tar .
     page "Revoke a client"
+    run ! ssh "$picked" "cd \$(mktemp -d -p /run) && tar -xof - && sh manage install" <outdated.tar
+    has "$output" "outdated copy"
     wait_for 20 all_reject app
 }
 
