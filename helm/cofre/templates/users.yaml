@@ -14,9 +14,8 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
-{{- /* With memberCertAuth, the password may be outdated. With usersSecret, the Job could enable
-authentication before a restarted pod does, and the file would never be applied. */}}
-{{- if not (or .memberCertAuth .usersSecret) }}
+{{- /* With memberCertAuth, the password may be outdated. */}}
+{{- if not .memberCertAuth }}
 # The pods enable authentication before they serve clients. This Job makes Helm wait for
 # that, and fail if root has a different password.
 apiVersion: batch/v1
@@ -29,7 +28,7 @@ metadata:
 spec:
   backoffLimit: 3
   template:
-    {{- include "cofre.clientPod" (dict "context" $ "name" "users" "command" (list "cofre-users")) | nindent 4 }}
+    {{- include "cofre.clientPod" (dict "context" $ "name" "users" "command" (compact (list "cofre-users" (and .usersSecret "--check")))) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- end }}

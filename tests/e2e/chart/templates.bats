@@ -155,6 +155,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     run -0 objects --set auth.rbac.create=true,auth.rbac.existingSecret=root,auth.rbac.usersSecret=users
     has "$output" '"/certificates/users/users.yaml"'
     has "$output" '"/certificates/users"'
+    has "$output" '"--check"'
     has "$(objects --set auth.rbac.usersSecret=users 2>&1)" "usersSecret requires"
 }
 

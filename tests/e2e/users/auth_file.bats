@@ -171,3 +171,18 @@ run_container() { # SETTING...
     run_container ETCD_CONFIG_FILE=config.yaml ETCD_START_FROM_SNAPSHOT=yes
     wait_for 30 node_healthy 1
 }
+
+@test "cofre-users --check enables nothing, and reports a wrong password" {
+    cluster_init 1
+    cluster_start
+    check() { # SECONDS PASSWORD
+        PATH=${COFRECTL%/*}:$PATH ETCDCTL_ENDPOINTS=$(node_url 1) ETCDCTL_PASSWORD=$2 \
+            timeout "$1" sh "$ROOT/deploy/init/users.sh" --check
+    }
+    run -124 check 2 pw
+    ctl user add root:pw
+    ctl auth enable
+    check 300 pw
+    run -1 check 300 wrong
+    has "$output" "password is wrong"
+}
