@@ -163,18 +163,16 @@ static struct slice api_session_key_of(const struct api_session *s)
     return slice_of(text, s->prefix.size + (size_t)n);
 }
 
-/* Takes the create revision from the existing key, which is
- * TxnResponse.responses[1].response_range.kvs[0]. */
-static void session_key_existed(struct api_session *s)
+/* Returns the create revision in the Txn's last response; 0: that is no Range.
+ */
+static int64_t session_read_create_revision(const struct api_session *s)
 {
     struct slice txn = buf_slice(&s->base.out.body);
     struct slice op = session_find_field(txn, TXN_RESPONSE_RESPONSES).bytes;
     struct slice range =
         session_find_field(op, RESPONSE_OP_RESPONSE_RANGE).bytes;
     struct slice kv = session_find_field(range, RANGE_RESPONSE_KVS).bytes;
-    s->create_revision =
-        (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
-    s->header_revision--; /* etcd reports the revision before the update. */
+    return (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
 }
 
 static void session_go_on(struct api_call *c)
@@ -185,13 +183,14 @@ static void session_go_on(struct api_call *c)
 static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
-    s->header_revision = s->create_revision = s->mod_revision = c->out.revision;
+    int64_t created = session_read_create_revision(s);
+    s->mod_revision = c->out.revision;
+    s->create_revision = created ? created : s->mod_revision;
     /* A new key must be deleted if the call ends before its turn. An existing
      * key stays, because its owner may hold the lock. */
-    s->queued = api_txn_succeeded(c);
-    if (!s->queued) {
-        session_key_existed(s);
-    }
+    s->queued = s->create_revision == s->mod_revision;
+    /* For an existing key, etcd reports the revision before the update. */
+    s->header_revision = s->mod_revision - !s->queued;
     buf_release(&c->out.body);
     api_call_await(c, API_NEEDS_TIME, session_go_on);
 }
@@ -218,24 +217,26 @@ void api_session_enter(struct api_session *s,
     Pb__RangeRequest get = PB__RANGE_REQUEST__INIT;
     get.key = proto_binary(s->key);
     get.keys_only = true;
-    Pb__PutRequest claim = put;
-    claim.ignore_value = s->keeps_value;
-    claim.ignore_lease = true;
-    claim.lease = 0;
-    Pb__RequestOp rewrite = PB__REQUEST_OP__INIT;
-    rewrite.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    rewrite.request_put = &claim;
-    Pb__RequestOp then = PB__REQUEST_OP__INIT, other = PB__REQUEST_OP__INIT;
-    then.request_case = PB__REQUEST_OP__REQUEST_REQUEST_PUT;
-    then.request_put = &put;
-    other.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
-    other.request_range = &get;
+    Pb__PutRequest touch = PB__PUT_REQUEST__INIT;
+    touch.key = put.key;
+    touch.ignore_value = touch.ignore_lease = true;
+    Pb__RequestOp write = PB__REQUEST_OP__INIT, rewrite = write, read = write;
+    write.request_case = rewrite.request_case =
+        PB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    write.request_put = &put;
+    rewrite.request_put = &touch;
+    read.request_case = PB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    read.request_range = &get;
     Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
     txn.compare = (Pb__Compare *[]){&absent};
-    txn.success = (Pb__RequestOp *[]){&then};
-    txn.failure = (Pb__RequestOp *[]){&rewrite, &other};
-    txn.n_compare = txn.n_success = 1;
-    txn.n_failure = 2;
+    txn.success = (Pb__RequestOp *[]){&write, &read};
+    txn.failure = (Pb__RequestOp *[]){&rewrite, &read};
+    if (s->keeps_value) {
+        txn.n_compare = txn.n_success = 1;
+        txn.n_failure = 2;
+    } else {
+        txn.n_success = 2;
+    }
     api_session_write(s, &txn, apply_cost_put(s->key, s->value),
                       session_entered);
 }

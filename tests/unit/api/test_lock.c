@@ -285,6 +285,18 @@ static void a_candidate_without_a_key_never_leads(void **state)
     assert_true(list_empty(&fake.proposals));
 }
 
+static void a_value_may_take_most_of_a_request(void **state)
+{
+    static char value[1500];
+    struct grpc_call c;
+    memset(value, 'v', sizeof value - 1);
+    fake.api->config.request_bytes_max = 2000;
+    grant(1);
+    campaign_begin(&c, 1, value);
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+}
+
 static void observe(struct grpc_call *c)
 {
     Pbe__LeaderRequest q = PBE__LEADER_REQUEST__INIT;
@@ -383,6 +395,7 @@ int main(void)
         TEST(observing_a_burst),
         TEST(observing_a_long_key_needs_room_for_it),
         TEST(observing_fails),
+        TEST(a_value_may_take_most_of_a_request),
         TEST(an_observer_is_charged_for_the_key_that_it_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
