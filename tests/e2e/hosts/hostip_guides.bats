@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Runs the commands of docs/guides on hosts that are set up as in compose.md, "On several hosts".
+# Runs the commands of docs/guides on hosts that are set up as in docs/guides/compose.md, "On several hosts".
 # Each host has its own Docker engine and checkout. The guides are applied to one cluster of three,
 # one after the other, because a recipe can break those that follow it. The fourth host is a spare.
 load ../helper
