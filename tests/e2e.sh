@@ -109,11 +109,11 @@ declare -A SUBJECTS=(
     [cofrectl/compare]='client/cli'
 )
 
-# Compares with the last commit that is six hours older than HEAD. Without one, all are skipped.
+# Compares with the last commit that is 3.5 hours older than HEAD. Without one, all are skipped.
 files_skipped_in_ci() {
     local name time base=''
     time=$(git -C "$here" log -1 --format=%ct 2>/dev/null) &&
-        base=$(git -C "$here" rev-list -1 --first-parent --before="@$((time - 6 * 3600))" HEAD)
+        base=$(git -C "$here" rev-list -1 --first-parent --before="@$((time - 210 * 60))" HEAD)
     for name in "${!SUBJECTS[@]}"; do
         # shellcheck disable=SC2086 # paths
         if [[ -z $base ]] ||
