@@ -135,7 +135,7 @@ static void replica_callbacks_apply_one(void *ctx, const struct raft_entry *e,
 static bool replica_callbacks_may_apply(void *ctx, bool begins_pass)
 {
     struct node *n = ctx;
-    return node_store_has_room(n, begins_pass) &&
+    return node_store_has_room(n, begins_pass) && n->adopted_history.id == 0 &&
            (n->api == NULL || api_can_apply(n->api));
 }
 

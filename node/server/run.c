@@ -14,6 +14,7 @@
 #include "server/listeners/certificates.h"
 #include "server/listeners/listen.h"
 #include "server/member/resources.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/metrics/metrics.h"
@@ -332,6 +333,7 @@ static void run_close(struct node *n)
         n->peers = NULL;
     }
     node_snapshot_retries_end(n);
+    node_state_wait(n);
     node_storage_close(n);
     node_corruption_free(n);
     log_info("closed etcd server", LOG_STR("name", n->config->name),

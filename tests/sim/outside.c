@@ -276,6 +276,10 @@ void node_history_stage(struct node *n)
 {
 }
 
+void node_state_wait(const struct node *n)
+{
+}
+
 int node_state_save(const struct node *n)
 {
     return 0;

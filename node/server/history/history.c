@@ -51,6 +51,14 @@ uint64_t node_history_id(const struct node *n)
     return n->state.history.id;
 }
 
+/* This member's history, even if its id is still being saved. */
+static const struct history *history_chosen(const struct node *n)
+{
+    return node_history_id(n) == 0 && n->adopted_history.id
+               ? &n->adopted_history
+               : &n->state.history;
+}
+
 void node_history_stage(struct node *n)
 {
     char id[24];
@@ -155,7 +163,7 @@ static bool history_is_misrestored(struct node *n, uint64_t from,
                                    const struct history *other,
                                    bool has_accepted)
 {
-    const struct history *own = &n->state.history;
+    const struct history *own = history_chosen(n);
     return own->parting_revision && other->parting_revision &&
            own->parent == other->parent && !history_has_started(n, from) &&
            (has_accepted || replica_has_leader(n->replica));
@@ -184,7 +192,7 @@ enum peer_history node_history_compare(void *ctx, uint64_t from,
         return PEER_HISTORY_OTHER;
     }
     if (!is_left_over &&
-        (!history_differs(&n->state.history, &other) ||
+        (!history_differs(history_chosen(n), &other) ||
          history_is_misrestored(n, from, &other, is_accepted))) {
         is_accepted |= s && s->has_accepted && s->history.id == 0 &&
                        history_is_inherited(n);
@@ -252,20 +260,30 @@ const char *node_history_trouble(struct node *n)
 
 /* ---- a member without an id ---- */
 
-/* Without the id in its state, this member could be taken for one of another
- * history after a restart. */
-static void history_adopt(struct node *n, struct history h)
+static void history_on_saved(struct node *n)
 {
-    if (node_history_id(n) != 0 || h.id == 0) {
-        return;
-    }
-    n->state.history = h;
-    if (node_state_save(n) != 0) {
-        log_fatal("cannot save the cluster's history ID");
-    }
+    const struct history h = n->state.history = *history_chosen(n);
+    n->adopted_history = (struct history){0};
     node_history_stage(n);
     log_info("recorded the cluster's history ID", LOG_ID("history-id", h.id),
              LOG_ID("parent-id", h.parent));
+}
+
+/* Without the id in its state, this member could be taken for one of another
+ * history after a restart. So until the id is on the disk, the member does not
+ * report it, applies no entries, and does not flush its store. */
+static void history_adopt(struct node *n, struct history h)
+{
+    if (history_chosen(n)->id != 0 || h.id == 0) {
+        return;
+    }
+    n->adopted_history = h;
+    if (n->tick) {
+        node_state_save_async(n, history_on_saved);
+    } else { /* The member does not serve yet. */
+        node_state_save(n);
+        history_on_saved(n);
+    }
 }
 
 /* The parent, which a restore has set, stays. */
@@ -320,7 +338,7 @@ static void history_lead(struct node *n)
             history_adopt(n, s->history);
         }
     }
-    if (node_history_id(n) || has_etcd || h->is_proposing ||
+    if (history_chosen(n)->id || has_etcd || h->is_proposing ||
         raft_conf_change_pending(replica_raft(n->replica)) ||
         !(lack_all_id || node_lineage(n)->epochs[0].index == 1)) {
         return;

@@ -58,6 +58,9 @@ struct node {
     uint64_t id;
     uint64_t cluster_id;
     struct lifecycle state;
+    struct state_writer *state_writer;
+    /* This becomes state.history once it is on the disk. Id 0: none waits. */
+    struct history adopted_history;
     uint32_t io_threads;
 
     /* Log, store and Raft. */

@@ -2,7 +2,8 @@
  * The state of the data directory (lifecycle/lifecycle.h) in its file. The file
  * is in the member's directory, so that it moves and disappears with the data.
  * While a host has no such directory, it is in the data directory itself.
- * Functions block, and log their errors. Loop thread only.
+ * Functions log their errors. Unless noted, they block and are for the loop
+ * thread only.
  */
 #ifndef SERVER_STATE_H
 #define SERVER_STATE_H
@@ -13,8 +14,14 @@ struct node;
 
 /* Sets n->state, and moves marker files into the state's file. */
 int node_state_load(struct node *n);
-/* Writes n->state. ERR_IO. */
+/* Writes n->state, with n->adopted_history if that is set. ERR_IO; a failure to
+ * write an adopted history is fatal. */
 int node_state_save(const struct node *n);
+/* The same on a thread of the pool, for a member that goes on serving. Then
+ * calls `done` on the loop, unless it is NULL. */
+void node_state_save_async(struct node *n, void (*done)(struct node *n));
+/* Completes the writes that were requested so far. Any thread may call it. */
+void node_state_wait(const struct node *n);
 /* Changes the phase and writes the state; after an error it is unchanged. */
 int node_state_enter(struct node *n, enum lifecycle_phase phase);
 

@@ -292,7 +292,7 @@ void node_corruption_tick(struct node *n)
         }
     }
     n->state.is_restore_compared = true;
-    node_state_save(n);
+    node_state_save_async(n, NULL);
     corruption_compare_once(n);
 }
 

@@ -234,7 +234,8 @@ void node_replace_request_promotion(struct node *n)
                                      : "this member has joined the cluster",
             LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
         n->state.is_promoted = false;
-        node_state_enter(n, LIFECYCLE_NORMAL);
+        lifecycle_enter(&n->state, LIFECYCLE_NORMAL);
+        node_state_save_async(n, NULL);
     } else if (is_promoted && replica_has_leader(n->replica) &&
                loop_now_ms(n->loop) >= r->next_request_ms) {
         r->is_requesting = true;

@@ -14,6 +14,7 @@
 #include "boot_log.h"
 #include "server/history/history.h"
 #include "server/member/node.h"
+#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/metrics/metrics.h"
@@ -169,13 +170,14 @@ static int store_connect_apply(struct node *n)
 
 /* Entries are applied while this member's log still writes them. Their effects
  * must not reach the store first: a start replays the log from the store's
- * index. */
+ * index. The same holds for the history ID that an entry adds to the state. */
 static void store_wait_for_log(void *ctx)
 {
     const struct node *n = ctx;
     if (n->wal && !HAS_BUG(FLUSH_BEFORE_LOG)) {
         wal_wait(n->wal);
     }
+    node_state_wait(n);
 }
 
 /* The store has the ids of its member and cluster, which the log has, too:

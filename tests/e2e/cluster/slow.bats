@@ -161,6 +161,31 @@ is_missing() { # NUMBER KEY [FLAG...]
     rm "$DIR/$slow.delay"
 }
 
+commit_index() { # NUMBER
+    ctl_on "$1" endpoint status -w json | jq -e '.[0].Status.raftIndex'
+}
+
+# Opening a FIFO blocks, so only the write of the state file hangs.
+@test "a member responds while it saves the history ID, but applies nothing" {
+    local index
+    node_start 1
+    wait_for 30 curl -sf -m 2 "$(peer_url 1)/version"
+    mkfifo "$DIR/1.data/member/state.new"
+    node_start 2
+    node_start 3
+    wait_for 30 grep -q "recorded the cluster's history ID" "$DIR/2.log"
+    wait_for 30 ctl_on 2 put a 1
+    index=$(commit_index 2)
+    has_committed() { [ "$(commit_index 1)" -ge "$index" ]; }
+    wait_for 30 has_committed
+    is_missing 1 a --consistency=s
+    node_kill 1
+    rm "$DIR/1.data/member/state.new"
+    node_start 1
+    await_history_id
+    wait_for 30 same_contents 1 2
+}
+
 # It sends no measurements, so only the leader knows that it falls behind.
 @test "an etcd member whose disk hangs counts as failed" {
     [ -n "${ETCD:-}" ] || skip "no stock etcd"
