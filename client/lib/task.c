@@ -481,6 +481,23 @@ static void task_forget_old_reason(struct cofre_task *t)
     }
 }
 
+/* An attempt that is still connecting at the deadline has no result, so the
+ * failure of the previous one is reported. */
+static void task_abandon_attempt(struct cofre_task *t)
+{
+    bool is_connecting = !grpc_client_is_open(t->call);
+    grpc_client_cancel(t->call);
+    t->call = NULL;
+    task_forget_old_reason(t);
+    if (is_connecting && t->reason && task_left_ms(t) <= 1) {
+        task_prefer_endpoint(t, task_endpoint(t) + 1);
+        task_time_out(t, false);
+    } else {
+        task_on_attempt_end(t, GRPC_ANSWERED, COFRE_DEADLINE_EXCEEDED,
+                            "context deadline exceeded");
+    }
+}
+
 static void task_on_timer(void *ctx)
 {
     struct cofre_task *t = ctx;
@@ -501,10 +518,7 @@ static void task_on_timer(void *ctx)
             timer_start(t->timer, 1, 0);
             break;
         }
-        grpc_client_cancel(t->call);
-        task_forget_old_reason(t);
-        task_on_attempt_end(t, GRPC_ANSWERED, COFRE_DEADLINE_EXCEEDED,
-                            "context deadline exceeded");
+        task_abandon_attempt(t);
         break;
     case FAILED:
         task_finish(t);

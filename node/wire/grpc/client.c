@@ -440,6 +440,11 @@ void grpc_client_cancel(struct grpc_client_call *c)
     grpc_client_forget(c);
 }
 
+bool grpc_client_is_open(const struct grpc_client_call *c)
+{
+    return c->is_open;
+}
+
 enum grpc_end grpc_client_ended_as(const struct grpc_client_call *c)
 {
     return c->end;

@@ -417,6 +417,8 @@ void grpc_client_send_bytes(struct grpc_client_call *c, struct slice message);
 void grpc_client_half_close(struct grpc_client_call *c);
 /* Resets the stream with CANCEL; on_status is not called. */
 void grpc_client_cancel(struct grpc_client_call *c);
+/* False while the call waits for a connection. */
+bool grpc_client_is_open(const struct grpc_client_call *c);
 /* How the call has ended. Only inside on_status. */
 enum grpc_end grpc_client_ended_as(const struct grpc_client_call *c);
 

@@ -10,7 +10,7 @@
 /* The socket exists as long as the test, but does not listen. */
 static char refusing[32];
 
-static inline void bind_refusing(void)
+static inline int bind_refusing(void)
 {
     struct sockaddr_in in = {.sin_family = AF_INET,
                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -19,6 +19,7 @@ static inline void bind_refusing(void)
     assert_int_equal(bind(fd, (struct sockaddr *)&in, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&in, &size), 0);
     snprintf(refusing, sizeof refusing, "127.0.0.1:%u", ntohs(in.sin_port));
+    return fd;
 }
 
 #endif

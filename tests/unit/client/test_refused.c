@@ -92,11 +92,31 @@ static void test_nobody_there_for_etcdctl(void **state)
     cofre_close(c);
 }
 
+/* The second endpoint accepts connections, but never sends its SETTINGS. */
+static void test_a_deadline_while_connecting_keeps_the_cause(void **state)
+{
+    struct failures failures = {0};
+    char silent[sizeof refusing], list[200];
+    assert_int_equal(listen(bind_refusing(), 1), 0);
+    strcpy(silent, refusing);
+    bind_refusing();
+    snprintf(list, sizeof list, "%s,%s", refusing, silent);
+    struct cofre *c = open_client(list, NULL, &failures);
+    cofre_imitate_etcd(c);
+    cofre_set_call_timeout(c, 300);
+    assert_int_equal(cofre_put(c, COFRE_STR("a"), COFRE_STR("1"), NULL, NULL),
+                     COFRE_DEADLINE_EXCEEDED);
+    assert_non_null(strstr(failures.text, "connection refused"));
+    assert_false(failures.last.connected);
+    cofre_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nobody_there),
         cmocka_unit_test(test_nobody_there_for_etcdctl),
+        cmocka_unit_test(test_a_deadline_while_connecting_keeps_the_cause),
         cmocka_unit_test(test_a_refused_connection_ends_calls_if_wanted),
     };
     return cmocka_run_group_tests(tests, start, NULL);
