@@ -36,6 +36,12 @@ struct api_callbacks {
                                void (*done)(void *done_ctx, int err,
                                             Pb__LeaseTimeToLiveResponse *r),
                                void *done_ctx);
+    /* Asks the leader once for the mod_revision and the lease of a key. `done`
+     * gets a RangeResponse without a header, or an ERR_*. May be NULL. */
+    void (*forward_key_lease)(void *ctx, struct slice key,
+                              void (*done)(void *done_ctx, int err,
+                                           struct slice response),
+                              void *done_ctx);
     /* Forwards MemberPromote to the leader, which alone knows the learner's
      * progress. The errors are those of api_promote(), and ERR_LEADER_CHANGED
      * as above. `token` is the client's auth token, or "" without one. */

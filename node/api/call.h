@@ -25,7 +25,8 @@ struct api_call;
 void api_use_reserved_keys(struct api *a);
 
 /* This metadata marks a Range that finds the lease of a key in order to renew
- * it. Such a call must not wait behind its tenant's other reads. */
+ * it. Such a call must not wait behind its tenant's other reads, and its
+ * response may have only the key's mod_revision and lease. */
 #define API_RENEWAL_KEY "cofre-renewal"
 /* This metadata asks a RangeStream for the names in a directory; see
  * `is_listing` in struct apply_range_job. */

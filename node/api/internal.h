@@ -226,7 +226,8 @@ struct api_call {
     /* proceed() is also called when apply returned an error. */
     bool handles_apply_errors;
     struct replica_proposal proposal;
-    struct api_wait deferral; /* see api_call_propose_in_turn() */
+    /* See api_call_propose_in_turn() and api_read_poll_renewal(). */
+    struct api_wait deferral;
     struct replica_read read;
     struct apply_out out;
     uint32_t proposed_bytes;

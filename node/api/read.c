@@ -399,6 +399,55 @@ static void api_read_begin(struct api_call *c)
     api_read_serve(c);
 }
 
+/* ---- the lookup of a renewal ---- */
+static void api_read_on_key_lease(void *ctx, int err, struct slice response)
+{
+    struct read_call *r = ctx;
+    struct api_call *c = &r->base;
+    struct grpc_call *call = c->call;
+    struct api *a = c->api;
+    api_slot_release(a, api_charged_tenant(call), API_NEEDS_FORWARD);
+    if (err == 0 && grpc_call_alive(call) && c->waiting == API_READING &&
+        api_read_authorize(r) == 0) {
+        replica_read_cancel(a->config.replica, &c->read);
+        c->waiting = API_IDLE;
+        api_respond(a, call, mvcc_revision(*a->mvcc), response);
+    }
+    grpc_call_unref(call);
+}
+
+/* A follower that waits for its disk cannot complete a read, but can still
+ * forward renewals. So after a short wait it asks the leader too. Its own read
+ * continues, because the leader may be slower, or may not know the request. */
+static bool api_read_poll_renewal(struct api_wait *w)
+{
+    enum { OWN_READ_MS = 100 };
+    struct read_call *r = container_of(w, struct read_call, base.deferral);
+    struct api_call *c = &r->base;
+    struct api *a = c->api;
+    struct api_tenant *t = api_charged_tenant(c->call);
+    if (c->waiting != API_READING || api_is_leader(a)) {
+        return true;
+    }
+    if (api_now_ms(a) - c->requested_ms < OWN_READ_MS ||
+        !replica_has_leader(a->config.replica) ||
+        !api_slot_is_free(a, t, API_NEEDS_FORWARD)) {
+        return false;
+    }
+    api_slot_take(a, t, API_NEEDS_FORWARD);
+    grpc_call_ref(c->call);
+    a->config.callbacks.forward_key_lease(a->config.callbacks.ctx, r->range.key,
+                                          api_read_on_key_lease, r);
+    return true;
+}
+
+static bool api_read_is_for_renewal(const struct read_call *r)
+{
+    return r->range.keys_only && r->range.end.size == 0 &&
+           r->range.revision == 0 &&
+           grpc_call_metadata(r->base.call, API_RENEWAL_KEY).data;
+}
+
 /* ---- the methods ---- */
 static struct read_call *api_read_call_new(struct grpc_call *call)
 {
@@ -447,6 +496,10 @@ void api_kv_range(struct grpc_call *call, struct slice message)
     r->is_kept = is_message_kept;
     if (!api_can_read_locally(a, range.serializable)) {
         api_read_keep_range(r);
+        if (api_read_is_for_renewal(r) &&
+            a->config.callbacks.forward_key_lease) {
+            api_wait_for(a, &r->base.deferral, api_read_poll_renewal);
+        }
         api_read(&r->base, api_read_begin);
         return;
     }

@@ -162,6 +162,7 @@ int node_services_start(struct node *n)
         .unread = &n->unread,
         .callbacks = {.forward_keepalive = node_forward_keepalive,
                       .forward_timetolive = node_forward_timetolive,
+                      .forward_key_lease = node_forward_key_lease,
                       .forward_promote = node_forward_promote,
                       .connected_ms = api_callbacks_connected_ms,
                       .status_error = node_findings_status_error,

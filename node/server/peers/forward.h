@@ -20,6 +20,15 @@ void node_forward_timetolive(void *ctx, int64_t lease,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx);
 
+/* key_lease.c: asks the leader for the lease of a key, and responds to that */
+#define NODE_KEY_LEASE_PATH "/cofre/key-lease"
+void node_forward_key_lease(void *ctx, struct slice key,
+                            void (*done)(void *done_ctx, int err,
+                                         struct slice response),
+                            void *done_ctx);
+void node_key_lease_answer(struct node *n, struct slice key,
+                           struct peer_request *rq);
+
 /* Errors that the leader returns for a forwarded promotion, as etcd does. */
 #define FORWARD_NO_MEMBER_TEXT "membership: ID not found"
 #define FORWARD_NOT_A_LEARNER_TEXT \

@@ -161,6 +161,34 @@ is_missing() { # NUMBER KEY [FLAG...]
     rm "$DIR/$slow.delay"
 }
 
+@test "?renew through a follower that waits for its log sees the leader's keys" {
+    local slow fast token id url key
+    start_on_slow_disks
+    fast=$(leader)
+    slow=$((fast % 3 + 1))
+    read -r id url < <(ctl member list | awk -F', ' -v name="m$fast" '$3 == name { print $1, $4 }')
+    for key in app/held app/deleted app/detached secret; do
+        curl -sf -X PUT -d 1 "$(node_url "$slow")/kv/$key?ttl=600"
+    done
+    add_people
+    token=$(curl -s "$(node_url "$slow")/v3/auth/authenticate" -d '{"name":"ann","password":"ann-canary"}' | jq -er .token)
+    echo 600000 >"$DIR/$slow.delay"
+    ctl_on "$fast" --user root:r00t-canary member update "$id" --peer-urls "$url"
+    request() { # NUMBER METHOD PATH [CURL-FLAG...]
+        curl -s -o /dev/null -w '%{http_code}' -H "Authorization: $token" -X "$2" "$(node_url "$1")/kv/$3" "${@:4}"
+    }
+    is 204 "$(request "$fast" DELETE app/deleted)"
+    is 204 "$(request "$fast" PUT app/detached -d 2)"
+    is 204 "$(request "$fast" PUT 'app/new?ttl=600' -d 2)"
+    is 204 "$(request "$slow" POST 'app/held?renew')"
+    is 204 "$(request "$slow" POST 'app/new?renew')"
+    is 404 "$(request "$slow" POST 'app/deleted?renew')"
+    is 409 "$(request "$slow" POST 'app/detached?renew')"
+    # Only the member's own read can deny a request, so this one waits.
+    is 000 "$(request "$slow" POST 'secret?renew' -m 1)"
+    rm "$DIR/$slow.delay"
+}
+
 commit_index() { # NUMBER
     ctl_on "$1" endpoint status -w json | jq -e '.[0].Status.raftIndex'
 }
