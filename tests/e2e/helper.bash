@@ -78,7 +78,7 @@ background() { # NAME COMMAND...
 
 # A new cluster gets the ID of its history a moment after it begins to serve.
 await_history_id() {
-    wait_for 30 grep -qs '"history":"[1-9a-f]' "$DIR/1.data/member/state"
+    wait_for 30 has_lines 1 '"history":"[1-9a-f]' curl -s -m 5 "$(peer_url 1)/cofre/host"
 }
 
 # The syncs of members that start later are delayed by the milliseconds in $DIR/NUMBER.delay.
