@@ -256,7 +256,7 @@ $(BUILD)/weather/cofre: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/tests/weath
 	$(call link,rel,$(NODE_LIBS))
 $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients sessions urls target check spoil) $(call archives,rel,client httpclient) $(LLHTTP)
 	$(call link,rel,$(CLIENT_LIBS))
-weather: all $(BUILD)/faults/slow_disk $(BUILD)/weather/cofre $(BUILD)/weather/clients
+weather: all $(FAULT_PROGRAMS) $(BUILD)/weather/cofre $(BUILD)/weather/clients
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
 
 # Runs the most expensive valid requests of one tenant next to a quiet tenant. make greedy TIME=seconds SEED=first; tests/greedy/greedy.sh has more variables.

@@ -1,15 +1,17 @@
 /*
  * A distant, lossy link to this machine itself, for kernels without netem.
- *   far_link DEVICE DELAY_MS LOSS_PERCENT
+ *   far_link DEVICE DELAY_MS LOSS_PERCENT [forward]
  * Each IPv4 packet that is routed to the existing tun device returns after the
  * delay with its source and destination exchanged, which changes no checksum.
  * So a connection to any other address of the device's network reaches the
  * same port here, with a round-trip time of twice the delay.
+ * With "forward", packets return unchanged, for a router to send them on.
  */
 #include <fcntl.h>
 #include <linux/if.h>
 #include <linux/if_tun.h>
 #include <poll.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,8 +33,10 @@ static struct packet {
 int main(int argc, char **argv)
 {
     struct ifreq device = {.ifr_flags = IFF_TUN | IFF_NO_PI};
-    if (argc != 4) {
-        fputs("usage: far_link DEVICE DELAY_MS LOSS_PERCENT\n", stderr);
+    bool forwards = argc == 5 && strcmp(argv[4], "forward") == 0;
+    if (argc != 4 && !forwards) {
+        fputs("usage: far_link DEVICE DELAY_MS LOSS_PERCENT [forward]\n",
+              stderr);
         return 2;
     }
     uint64_t delay_ms = strtoull(argv[2], NULL, 10);
@@ -52,8 +56,10 @@ int main(int argc, char **argv)
             rng_below(&rng, 100) >= loss && end - first < PACKETS_MAX) {
             struct packet *to = &queue[end++ % PACKETS_MAX];
             memcpy(to->bytes, p.bytes, (size_t)size);
-            memcpy(to->bytes + SOURCE, p.bytes + DESTINATION, 4);
-            memcpy(to->bytes + DESTINATION, p.bytes + SOURCE, 4);
+            if (!forwards) {
+                memcpy(to->bytes + SOURCE, p.bytes + DESTINATION, 4);
+                memcpy(to->bytes + DESTINATION, p.bytes + SOURCE, 4);
+            }
             to->size = (size_t)size;
             to->due_ms = now_ms + delay_ms;
         }

@@ -32,6 +32,8 @@ struct client {
 
 uint64_t now_us(void);
 void nap(uint64_t ms);
+/* The header with the password of the user "app"; NULL: no authentication. */
+const char *authorization(void);
 bool is_over(void); /* true when the run's time is over */
 uint64_t new_value(struct client *k);
 bool write_key(struct client *k, uint32_t key, int64_t lease);

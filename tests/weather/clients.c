@@ -1,10 +1,11 @@
 /*
  * The clients of a cluster that has failures:
- *   clients ENDPOINT,... SECONDS SEED ADDRESS [mixed]
- * Four clients write, read, swap and count keys, one renews leases, three
- * compete for a lock, one compacts, and one watches through each endpoint. Two
- * use keys as URLs, and the target of a webhook listens at ADDRESS. "mixed": an
- * etcd may lead, which posts nothing.
+ *   clients ENDPOINT,... PROXY SECONDS SEED ADDRESS [mixed]
+ * Four clients write, read, swap and count keys, two renew leases, and three
+ * compete for a lock; one of each kind uses the proxy. One compacts, and one
+ * watches through each endpoint and the proxy. Two use keys as URLs, and the
+ * target of a webhook listens at ADDRESS. "mixed": a member that posts nothing
+ * may lead. If ETCDCTL_USER is set, the clients log in as "app" or "root".
  * After SECONDS the program waits for the cluster to recover, and checks that
  * all answers are consistent with one history.
  */
@@ -18,7 +19,8 @@
 #include "client.h"
 
 enum {
-    TALKERS = 11,
+    TALKERS = 12,
+    PROXIED = 3, /* the first talkers */
     WATCHERS_MAX = 9,
     CALL_MS = 2000,
     PAUSE_MS = 30,
@@ -26,7 +28,7 @@ enum {
     CALM_S = 90,    /* for leases to end and watches to catch up */
 };
 
-static const char *endpoints;
+static const char *endpoints, *proxy;
 static uint64_t end_us;
 static struct client *watchers[WATCHERS_MAX];
 /* The newest revision to which a client asked to compact. */
@@ -51,9 +53,16 @@ bool is_over(void)
     return now_us() >= end_us;
 }
 
-static void connect_to(struct client *k, const char *to)
+const char *authorization(void)
+{
+    return getenv("ETCDCTL_USER") ? "Authorization: Basic YXBwOnB3" : NULL;
+}
+
+static void connect_to(struct client *k, const char *to, const char *user)
 {
     struct cofre_config config = {.endpoints = to,
+                                  .user = authorization() ? user : NULL,
+                                  .password = "pw",
                                   .dial_timeout_ms = CALL_MS / 4,
                                   .call_timeout_ms = CALL_MS};
     if (cofre_open(&config, &k->c) != COFRE_OK) {
@@ -273,7 +282,8 @@ static void on_news(void *ctx, const struct cofre_watch_news *n)
     struct client *k = ctx;
     const uint64_t at_us = now_us();
     if (n->canceled) {
-        fprintf(stderr, "clients: a watch was canceled: %s\n",
+        fprintf(stderr, "clients: the watch at %s was canceled: %s\n",
+                cofre_endpoint(k->c, 0),
                 n->cancel_reason ? n->cancel_reason : "");
         exit(1);
     }
@@ -326,7 +336,7 @@ static struct client *begin(unsigned id, const char *to, uint64_t seed,
     k->id = id;
     k->rng.state = seed * 1000 + id;
     k->events.first = 1;
-    connect_to(k, to);
+    connect_to(k, to, run == compactor ? "root" : "app");
     if (pthread_create(&k->thread, NULL, run, k) != 0) {
         perror("clients");
         exit(1);
@@ -356,10 +366,10 @@ static bool come_to_rest(struct client *k)
     return false;
 }
 
-/* One through each endpoint. */
+/* One through each endpoint, and one through the proxy. */
 static void begin_watchers(void)
 {
-    char *list = mem_strdup(endpoints), *rest = list, *one;
+    char *list = mem_printf("%s,%s", endpoints, proxy), *rest = list, *one;
     for (size_t i = 0; i < WATCHERS_MAX && (one = strsep(&rest, ",")); i++) {
         watchers[i] = begin(100, one, 0, watcher);
     }
@@ -382,27 +392,29 @@ static void add_calls(struct calls *to, const struct client *k)
 
 int main(int argc, char **argv)
 {
-    if (argc < 5) {
-        fputs("usage: clients ENDPOINT,... SECONDS SEED ADDRESS [mixed]\n",
-              stderr);
+    if (argc < 6) {
+        fputs(
+            "usage: clients ENDPOINT,... PROXY SECONDS SEED ADDRESS [mixed]\n",
+            stderr);
         return 2;
     }
     endpoints = argv[1];
-    end_us = now_us() + strtoull(argv[2], NULL, 10) * 1000000;
-    const uint64_t seed = strtoull(argv[3], NULL, 10);
+    proxy = argv[2];
+    end_us = now_us() + strtoull(argv[3], NULL, 10) * 1000000;
+    const uint64_t seed = strtoull(argv[4], NULL, 10);
     struct client last = {.id = TALKERS, .rng.state = seed};
-    connect_to(&last, endpoints);
-    target_begin(&last, argv[4]);
+    connect_to(&last, endpoints, "root");
+    target_begin(&last, argv[5]);
     begin_watchers();
     static void *(*const roles[TALKERS])(void *ctx) = {
-        client, client, client,    client,     locker,    locker,
-        locker, lessee, compactor, url_writer, url_locker};
+        client, locker, lessee, client,    client,     client,
+        locker, locker, lessee, compactor, url_writer, url_locker};
     struct client *talkers[TALKERS];
     for (unsigned i = 0; i < TALKERS; i++) {
-        talkers[i] = begin(i, endpoints, seed, roles[i]);
+        talkers[i] = begin(i, i < PROXIED ? proxy : endpoints, seed, roles[i]);
     }
     struct history h = {.key_count = COUNTER + 1,
-                        .is_all_delivered = argc == 5};
+                        .is_all_delivered = argc == 6};
     uint64_t failures = 0;
     for (unsigned i = 0; i < TALKERS; i++) {
         pthread_join(talkers[i]->thread, NULL);

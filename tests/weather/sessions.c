@@ -1,9 +1,9 @@
-/* Clients with leases: one attaches keys to them, others take a lock with them.
+/* Clients with leases: some attach keys to them, others take a lock with them.
  */
 #include "client.h"
 #include "proto/lock.pb-c.h"
 
-enum { TTL_S = 5, HOLD_MS = 300 };
+enum { TTL_S = 5, SHORT_TTL_S = 2, HOLD_MS = 300 };
 
 static void renew(struct client *k, int64_t lease, uint32_t key, uint64_t value)
 {
@@ -23,9 +23,10 @@ static void renew(struct client *k, int64_t lease, uint32_t key, uint64_t value)
 void *lessee(void *ctx)
 {
     struct client *k = ctx;
-    for (uint32_t key = KEYS; key < LAST && !is_over(); key++) {
+    static _Atomic uint32_t next = KEYS;
+    for (uint32_t key = next++; key < LAST && !is_over(); key = next++) {
         int64_t lease = 0;
-        if (cofre_lease_grant(k->c, TTL_S, 0, &lease, NULL) != COFRE_OK ||
+        if (cofre_lease_grant(k->c, SHORT_TTL_S, 0, &lease, NULL) != COFRE_OK ||
             !write_key(k, key, lease)) {
             k->failures++;
             nap(100);

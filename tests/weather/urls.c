@@ -46,10 +46,11 @@ static int request(struct session *s, const char *method, char *path,
     size_t member = rng_below(&s->k->rng, cofre_endpoint_count(s->k->c));
     char *url =
         mem_printf("http://%s%s", cofre_endpoint(s->k->c, member), path);
+    const char *const headers[] = {header, authorization(), NULL};
     const struct httpclient_request r = {
         .method = method,
         .url = url,
-        .headers = (const char *const[]){header, NULL},
+        .headers = header ? headers : headers + 1,
         .body = slice_str(body),
         .timeout_ms = strstr(path, "?lock") ? LOCK_MS : REQUEST_MS,
         .response_bytes_max = 4096,

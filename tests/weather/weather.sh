@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
-# Injects random failures into a cluster while clients use it: first with three cofre members, then
-# with two and a witness in a folder and in S3, then with three cofre and two etcd members.
-#   weather.sh MINUTES SEED [pairs]     "pairs": only the clusters with a witness
+# Injects random failures into clusters while clients use them.
+#   weather.sh MINUTES SEED [GROUP]
+# The group "cofre" has three members, then two with a witness in a folder and in S3 (only those:
+# "pairs"). "mixed" has three cofre and two etcd members ("etcd"), then a rolling upgrade
+# ("upgrade"). By default, both groups run at the same time.
+# RELEASED is the commit to upgrade from, or a directory with its programs.
 set -euo pipefail
 
 here=$(cd "${0%/*}" && pwd)
 RANDOM=$2
+slowness=$2 # selects the next failure of stay_slow
 NET=10.97.46
+: "${RELEASED:=f7dcb53}"
 work=$(mktemp -d)
 TAG=weather-${work##*.}
 export COFRECTL=$BUILD/cofrectl ETCDCTL_COMMAND_TIMEOUT=3s
@@ -19,9 +24,13 @@ export COFRECTL=$BUILD/cofrectl ETCDCTL_COMMAND_TIMEOUT=3s
 passed=0 failed=0
 pids=() kinds=() state=new
 witness=    # folder or s3; empty: none
+auth=       # the token type, simple or jwt; empty: no authentication
+tokens=()   # by the member that has issued them
 failures=0  # in the current cluster
 S3_HOST=101 # the last number of the S3 server's address
 TARGET_HOST=102 # and of the webhook's target
+PROXY=$NET.100:2379
+LINK_DELAYS_MS=(20 200 700) # in each direction
 
 say() {
     printf '%7d s  %s\n' "$SECONDS" "$*"
@@ -71,8 +80,12 @@ names_end() {
 
 member_start() { # NUMBER
     local i=$1 list program=$BUILD/weather/cofre
-    [ "${kinds[i]}" = cofre ] || program=$ETCD
-    local place=''
+    case ${kinds[i]} in
+    etcd) program=$ETCD ;;
+    old) program=$RELEASED/cofre ;;
+    esac
+    local place='' token=simple
+    [ "$auth" != jwt ] || token=jwt,sign-method=HS256,priv-key=$work/jwt.key,ttl=1h
     case $witness in
     folder) place=$work/mount.$i/witness ;;
     s3) place=s3://bucket/witness ;;
@@ -90,6 +103,7 @@ member_start() { # NUMBER
         --initial-advertise-peer-urls "$(peer_url "$i")" \
         --initial-cluster "${list#,}" --initial-cluster-state "$state" \
         --initial-cluster-token "$TAG" --snapshot-count 2000 \
+        --bcrypt-cost 4 --auth-token "$token" \
         >>"$work/log.$i" 2>&1 </dev/null &
     pids[i]=$!
 }
@@ -129,6 +143,89 @@ leader() {
         [ -z "$id" ] || { echo "$i" && return; }
     done
     echo 1
+}
+
+make_leader() { # NUMBER
+    ask "$(leader)" move-leader "$(ask "$1" member list | awk -F', ' -v name="m$1" '$3 == name {print $1}')"
+}
+
+# ---- authentication ----
+
+# A command that has timed out may have taken effect.
+create() { # COFRECTL-ARGUMENT...
+    local output
+    output=$(ask 1 "$@" 2>&1) || has "$output" 'already exists'
+}
+
+auth_enable() {
+    local command
+    for command in 'user add '{root,app}:pw 'role add '{root,app} \
+        'role grant-permission app --prefix readwrite '{w/,lock/} \
+        'user grant-role '{'root root','app app'}; do
+        # shellcheck disable=SC2086 # several words
+        wait_for 30 create $command
+    done
+    export ETCDCTL_USER=root:pw
+    wait_for 30 ask 1 auth enable
+}
+
+log_in() { # NUMBER
+    local response
+    response=$(in_ns hub curl -sS -m 5 -d '{"name":"app","password":"pw"}' "http://$NET.$1:2379/v3/auth/authenticate")
+    [[ $response =~ \"token\":\"([^\"]+) ]] && tokens[$1]=${BASH_REMATCH[1]}
+}
+
+accepts_tokens() { # NUMBER
+    local i requests=()
+    for i in "${!tokens[@]}"; do
+        requests+=(--next -sSf -m 5 -o /dev/null -w "token of member $i: %{http_code}\n"
+            -H "Authorization: ${tokens[i]}" -d '{"key":"dy8="}' "http://$NET.$1:2379/v3/kv/range")
+    done
+    in_ns hub curl --fail-early "${requests[@]:1}"
+}
+
+# The attempts use the same tokens, so a member that is only slow passes.
+check_tokens() { # NUMBER...
+    local i
+    for i; do wait_for 15 accepts_tokens "$i" || wrong "member $i rejects a valid token"; done
+}
+
+# The clients would hide a rejected token by logging in again.
+check_new_tokens() {
+    local i
+    [ -n "$auth" ] || return 0
+    for i in "${!pids[@]}"; do wait_for 30 log_in "$i" || wrong "member $i issues no token"; done
+    check_tokens "${!pids[@]}"
+}
+
+# ---- delayed links ----
+
+# The hub passes the packets that it routes through one of these devices.
+links_start() {
+    local ms
+    in_ns hub sh -c 'cd /proc/sys/net/ipv4 && echo 1 >ip_forward && echo 0 | tee conf/*/rp_filter' >/dev/null
+    in_ns hub ip rule add iif br0 table 1
+    for ms in "${LINK_DELAYS_MS[@]}"; do
+        in_ns hub ip tuntap add "far$ms" mode tun
+        in_ns hub ip link set "far$ms" up
+        ip netns exec "$TAG-hub" "$BUILD/faults/far_link" "far$ms" "$ms" 0 forward &
+    done
+}
+
+detour() { # add|del NUMBER: the routes through the hub between a member and the others
+    local i
+    for i in "${!pids[@]}"; do
+        [ "$i" != "$2" ] || continue
+        in_ns "$i" ip route "$1" "$NET.$2" via "$NET.100"
+        in_ns "$2" ip route "$1" "$NET.$i" via "$NET.100"
+    done
+}
+
+with_delayed_links() { # NUMBER MILLISECONDS COMMAND...
+    in_ns hub ip route replace default dev "far$2" table 1
+    detour add "$1"
+    "${@:3}"
+    detour del "$1"
 }
 
 # ---- failures; each function repairs the cluster at its end ----
@@ -228,6 +325,63 @@ promoted() { # NUMBER OTHER
         ask "$2" member list 2>/dev/null | grep "^$id" | grep -q 'false$'
 }
 
+# ---- slowness that lasts until the cluster has made progress ----
+
+abandon_key() { # NUMBER
+    local lease
+    lease=$(ask "$1" lease grant 3 | cut -d' ' -f2) && ask "$1" put abandoned 1 --lease "$lease"
+}
+
+has_expired() { # NUMBER
+    local keys
+    keys=$(ask "$1" get abandoned) && is '' "$keys"
+}
+
+# Each of the members must serve a linearizable read that no longer finds the key.
+check_expiry() { # NUMBER...
+    local i
+    for i; do
+        ETCDCTL_COMMAND_TIMEOUT=10s wait_for 30 has_expired "$i" ||
+            wrong "member $i does not see an abandoned lease expire"
+    done
+}
+
+stay_slow() { # NUMBER
+    local i=$1 other=$(($1 % ${#pids[@]} + 1)) choices=2
+    # An etcd leader keeps its role with a hung disk.
+    [ "${kinds[i]}" = etcd ] || [ -n "$witness" ] || choices=3
+    wait_for 30 abandon_key "$i" || wrong "member $i grants no lease"
+    case $((slowness++ % choices)) in
+    0)
+        say "the disk of member $i is slow until a lease has expired"
+        echo 400 >"$work/delay.$i"
+        check_expiry "${!pids[@]}"
+        ;;
+    1)
+        say "member $i is far away until a lease has expired"
+        with_delayed_links "$i" 200 check_expiry "${!pids[@]}"
+        ;;
+    2)
+        say "the disk of member $i hangs until a lease has expired"
+        echo 600000 >"$work/delay.$i"
+        check_expiry $other
+        ;;
+    esac
+    rm -f "$work/delay.$i"
+}
+
+# ---- a rolling upgrade ----
+
+# A restart may forget simple tokens, but only on that member.
+upgrade() { # NUMBER
+    local i
+    say "member $1 is upgraded"
+    kinds[$1]=cofre
+    restart TERM "$1"
+    for i in "${!pids[@]}"; do [[ $i == "$1" && $auth == simple ]] || check_tokens "$i"; done
+    recover
+}
+
 # ---- failures of a pair with a witness ----
 
 # Each member reaches the folder by a link of its own, which stands for the mount of a share.
@@ -303,7 +457,7 @@ happen_to_pair() { # NUMBER
 
 happen_to_any() { # NUMBER
     local i=$1 length=$((RANDOM % 5 + 1))
-    case $((RANDOM % 16)) in
+    case $((RANDOM % 19)) in
     0)
         say "member $i is cut off"
         split "$i"
@@ -368,22 +522,43 @@ happen_to_any() { # NUMBER
         say "member $i stalls again and again"
         stall "$i"
         ;;
+    16 | 17)
+        local ms=${LINK_DELAYS_MS[RANDOM % ${#LINK_DELAYS_MS[@]}]}
+        say "the links of member $i are delayed by $ms ms"
+        with_delayed_links "$i" "$ms" sleep $((length + 1))
+        ;;
+    18)
+        [[ ${kinds[*]} == *old* ]] || stay_slow "$i"
+        ;;
     esac
 }
 
 happen() {
-    local n=${#pids[@]} i=$((RANDOM % ${#pids[@]} + 1))
+    local i=$((RANDOM % ${#pids[@]} + 1))
     [ $((RANDOM % 2)) = 0 ] || i=$(leader)
     if [ -n "$witness" ] && [ $((RANDOM % 3)) != 0 ]; then
         happen_to_pair "$i"
     else
         happen_to_any "$i"
     fi
+    recover
+}
+
+happen_until() { # SECONDS
+    while [ $SECONDS -lt "$1" ]; do
+        happen
+        sleep 0.$((RANDOM % 10))
+    done
+}
+
+recover() {
+    local i
     failures=$((failures + 1))
-    for ((i = 1; i <= n; i++)); do
+    for i in "${!pids[@]}"; do
         runs "$i" || had_no_room "$i" || wrong "member $i has ended by itself"
         wait_for 60 back "$i" || wrong "member $i does not come back"
     done
+    check_new_tokens
 }
 
 wrong() {
@@ -397,6 +572,10 @@ wrong() {
 # of the file before it. The node must still read from the new one.
 defragment_in_peace() {
     local i round
+    # A login is a write.
+    [ -z "$auth" ] || wait_for 30 ask 1 auth disable >/dev/null || return 1
+    unset ETCDCTL_USER
+    for i in "${!pids[@]}"; do wait_for 30 healthy "$i" || return 1; done
     for i in "${!pids[@]}"; do
         for round in {1..15}; do
             ask "$i" defrag >/dev/null 2>&1 || return 1
@@ -423,10 +602,11 @@ judge() { # TEXT COMMAND...
 cluster() { # SECONDS KIND...
     local length=$1 i=0 kind endpoints='' until mixed=''
     shift
-    kinds=() pids=() state=new failures=0
-    local name="$*${witness:+, witness in $witness}"
+    kinds=() pids=() tokens=() state=new failures=0
+    unset ETCDCTL_USER
+    local name="$*${witness:+, witness in $witness}${auth:+, $auth tokens}"
     rm -f "$work"/log.*
-    [[ $* != *etcd* ]] || mixed=1
+    [[ $* != *etcd* && $* != *old* ]] || mixed=1
     for kind; do i=$((i + 1)) && kinds[i]=$kind; done
     for i in "${!kinds[@]}"; do
         mkdir -p "$work/$i"
@@ -436,24 +616,57 @@ cluster() { # SECONDS KIND...
         endpoints+=,$NET.$i:2379
     done
     for i in "${!kinds[@]}"; do wait_for 60 serves "$i"; done
-    in_ns hub "$BUILD/weather/clients" "${endpoints#,}" "$length" "$RANDOM" \
+    [ -z "$auth" ] || auth_enable
+    check_new_tokens
+    ip netns exec "$TAG-hub" "$BUILD/cofre" grpc-proxy start --listen-addr "$PROXY" \
+        --advertise-client-url "$PROXY" --endpoints "${endpoints#,}" >"$work/log.proxy" 2>&1 &
+    local proxy=$!
+    in_ns hub "$BUILD/weather/clients" "${endpoints#,}" "$PROXY" "$length" "$RANDOM" \
         "$NET.$TARGET_HOST" ${mixed:+mixed} >"$work/clients" 2>&1 &
     local clients=$!
     until=$((SECONDS + length - 5))
-    while [ $SECONDS -lt $until ]; do
-        happen
-        sleep 0.$((RANDOM % 10))
-    done
+    if [ "$1" = old ]; then
+        for i in "${!kinds[@]}"; do
+            upgrade "$i"
+            ((i == $#)) || happen_until $((until - (length - 5) * ($# - 1 - i) / ($# - 1) - 3))
+        done
+    else
+        [ -z "$witness" ] || wait_for 60 pair_is_complete || wrong "the witness does not become available"
+        [ -z "$mixed" ] || wait_for 30 make_leader 1 || wrong "member 1 does not become the leader"
+        stay_slow "$(leader)"
+        recover
+        happen_until $until
+    fi
     judge "$name: what clients saw during $failures failures fits one history" wait $clients
     cat "$work/clients"
+    end_children KILL $proxy
     judge "$name: the members agree" wait_for 30 hashes_agree "${!pids[@]}"
     judge "$name: they defragment in peace" defragment_in_peace
     stop_all
 }
 
+# The clusters mostly wait, so two of them can run at the same time.
+run_groups() { # MINUTES SEED
+    local group status=0
+    groups=()
+    trap 'end_children TERM "${groups[@]}"; rm -rf "$work"' EXIT
+    for group in cofre mixed; do
+        "$0" "$1" "$2" $group >"$work/$group" 2>&1 &
+        groups+=($!)
+    done
+    for group in "${groups[@]}"; do wait "$group" || status=1; done
+    awk -v status=$status '/^weather: [0-9]+ passed/ { passed += $2; failed += $4; next } { print }
+        END { printf "weather: %d passed, %d failed\n", passed, failed ? failed : status }' "$work"/{cofre,mixed}
+    return $status
+}
+
 if [ "$(id -u)" != 0 ] || ! nft list ruleset >/dev/null 2>&1; then
     echo "left out: it needs root and nftables"
     exit 0
+fi
+if [ -z "${3:-}" ]; then
+    run_groups "$1" "$2"
+    exit
 fi
 ETCD=$("$here/../lib/peers.sh" etcd)
 hub_start
@@ -461,16 +674,38 @@ for i in 1 2 3 4 5; do host_start "$i"; done
 names_begin 1 2 3 4 5
 storage_start
 in_ns hub ip addr add "$NET.$TARGET_HOST/24" dev br0
-if [ "${3:-}" = pairs ]; then
-    for witness in folder s3; do cluster $(($1 * 30)) cofre cofre; done
-else
-    cluster $(($1 * 20)) cofre cofre cofre
-    for witness in folder s3; do cluster $(($1 * 10)) cofre cofre; done
-    witness=
+links_start
+echo "$TAG" >"$work/jwt.key"
+# Seconds of each minute. The rest is for starting and checking the clusters.
+case $3 in
+cofre) plain=19 pairs=10 ;;
+mixed) etcd=28 upgrade=14 ;;
+pairs) pairs=30 ;;
+etcd | upgrade) declare "$3=60" ;;
+*) echo "weather: unknown group $3" >&2 && exit 2 ;;
+esac
+# The earlier release is built while the first cluster runs.
+[[ -z ${upgrade:-} || -d $RELEASED ]] || "$here/../lib/released.sh" "$RELEASED" >/dev/null &
+[ -z "${plain:-}" ] || auth=simple cluster $(($1 * plain)) cofre cofre cofre
+if [ -n "${pairs:-}" ]; then
+    witness=folder cluster $(($1 * pairs)) cofre cofre
+    witness=s3 auth=jwt cluster $(($1 * pairs)) cofre cofre
+fi
+if [ -n "${etcd:-}" ]; then
     if [ -n "$ETCD" ]; then
-        cluster $(($1 * 20)) cofre cofre etcd cofre etcd
+        slowness=$(($2 + 1)) # with seed 1, the leader's disk hangs
+        auth=simple cluster $(($1 * etcd)) cofre cofre etcd cofre etcd
     else
         echo "weather: no etcd here to take part"
+    fi
+fi
+if [ -n "${upgrade:-}" ]; then
+    [ -d "$RELEASED" ] || RELEASED=$("$here/../lib/released.sh" "$RELEASED")
+    types=(jwt simple)
+    if [ -n "$RELEASED" ]; then
+        auth=${types[$2 % 2]} cluster $(($1 * upgrade)) old old old
+    else
+        echo "weather: no earlier release here to take part"
     fi
 fi
 echo "weather: $passed passed, $failed failed"
