@@ -11,6 +11,7 @@ struct peer_exchange {
     struct peer_pool *pool; /* NULL: the connection is used once */
     bool is_sent;
     struct timer *timer;
+    uint64_t timeout_ms;
     char *url; /* names the request in the log */
     char *method;
     char *path;
@@ -55,6 +56,7 @@ static void peer_fetch_finish(struct peer_exchange *x, int err)
 static void peer_fetch_on_connected(void *ctx)
 {
     struct peer_exchange *x = ctx;
+    timer_start(x->timer, x->timeout_ms, 0);
     peer_client_start_request(x->client, x->method, x->path);
     peer_client_flush(x->client);
 }
@@ -162,7 +164,7 @@ peer_fetch(struct loop *l, struct peer_pool *pool, const struct url *url,
     x->done = done;
     x->ctx = ctx;
     x->timer = timer_new(l, peer_fetch_on_timer, x);
-    timer_start(x->timer, timeout_ms, 0);
+    x->timeout_ms = timeout_ms;
     x->pool = pool;
     x->client = pool ? peer_pool_take(pool, url) : NULL;
     if (x->client) {

@@ -169,7 +169,8 @@ void peer_pool_close(struct peer_pool *pool);
  * a connection of its own. `tls` is ignored unless the URL is https. `done` is
  * called once, never from inside this function. Its `status` is 0 when there
  * was no response, and `err` is the reason; `cluster_id` is the response's
- * X-Etcd-Cluster-ID, "" when absent. */
+ * X-Etcd-Cluster-ID, "" when absent. Connecting, the TLS handshake and the
+ * response each have `timeout_ms`, because each takes a round trip. */
 struct peer_exchange;
 typedef void peer_fetch_done(void *ctx, int err, int status,
                              const char *cluster_id, struct slice body);

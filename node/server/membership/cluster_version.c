@@ -16,7 +16,7 @@
 #include "server/member/node.h"
 #include "server/peers/fetch.h"
 
-enum { PERIOD_MS = 4000, QUERY_TIMEOUT_MS = 1000 };
+enum { PERIOD_MS = 4000, QUERY_TIMEOUT_MS = 2000 };
 
 struct version_query {
     struct node_cluster_version *round;

@@ -41,6 +41,7 @@ static void forward_conclude(struct forward *f, int err, int64_t ttl,
     } else {
         f->timetolive(f->ctx, err, r);
     }
+    peer_fetch_cancel(f->exchange);
     timer_free(f->pause);
     bytes_unref(f->body);
     free(f->token);
@@ -171,7 +172,7 @@ static void forward_on_timer(void *ctx)
     struct forward *f = ctx;
     uint64_t leader = replica_status(f->node->replica)->leader;
     if (f->exchange && (leader == 0 || leader == f->leader)) {
-        timer_start(f->pause, ROUND_PAUSE_MS, 0);
+        forward_retry(f);
         return;
     }
     peer_fetch_cancel(f->exchange);

@@ -44,6 +44,7 @@ struct dial {
     int err;             /* error of the last attempt */
     uint64_t deadline_ms;
     struct timer *timer;
+    uint64_t timeout_ms;
     struct addrinfo *next_address; /* the next one to try; NULL: no more */
     struct sockaddr_storage literal;
     /* For `literal`, in place of a look-up's result. */
@@ -134,7 +135,6 @@ static void net_dial_on_handshake(void *ctx, struct conn *c, const char *why)
 
 static void net_dial_start_handshake(struct dial *d)
 {
-    uint64_t now = loop_now_ms(d->loop);
     timer_stop(d->timer);
     net_dial_close_poll(d);
     const struct handshake_config config = {
@@ -142,7 +142,7 @@ static void net_dial_start_handshake(struct dial *d)
         .fd = d->fd,
         .tls = d->tls,
         .server_name = d->server_name,
-        .timeout_ms = d->deadline_ms > now ? d->deadline_ms - now : 1,
+        .timeout_ms = d->timeout_ms,
         .done = net_dial_on_handshake,
         .ctx = d,
     };
@@ -400,6 +400,7 @@ net_dial_new(struct loop *l, const struct net_address *a, struct tls *t,
     d->done = done;
     d->ctx = ctx;
     list_init(&d->waiting);
+    d->timeout_ms = timeout_ms;
     d->deadline_ms = loop_now_ms(l) + timeout_ms;
     d->timer = timer_new(l, net_dial_on_timer, d);
     return d;

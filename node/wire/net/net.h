@@ -357,7 +357,7 @@ struct dial *net_dial(struct loop *l, const struct net_address *a,
                       void (*done)(void *ctx, struct conn *c, int err),
                       void *ctx);
 /* The same with TLS: `done` gets a connection after a successful handshake, or
- * NULL and ERR_TLS. */
+ * NULL and ERR_TLS. The handshake has another `timeout_ms`. */
 struct dial *net_dial_tls(struct loop *l, const struct net_address *a,
                           struct tls *t, uint64_t timeout_ms,
                           void (*done)(void *ctx, struct conn *c, int err),
