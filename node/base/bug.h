@@ -69,6 +69,11 @@
     X(LIFE_RETIRED_BELIEVED) /* leaves on the word of a removed host */     \
     X(LIFE_REPAIR_REJOINS) /* a repaired store keeps its history */         \
     X(LIFE_REPAIR_BUMPS_FIRST) /* raises the revision before the replay */  \
+    X(LIFE_SLOW_VOTER_FAILS) /* records and elects again and again */       \
+    X(LIFE_SLOW_MEMBER_RETURNS) /* ends a record for a stalling member */   \
+    X(LIFE_LATE_READ_DISCARDED) /* accepts only the last read index */      \
+    X(LIFE_RETRY_UNMARKED) /* a canceled Lock deletes its retry's key */    \
+    X(LIFE_NO_BACKOFF) /* never waits long enough for slow votes */         \
     X(LIFE_SHORT_LOG_SERVED) /* accepts a log that ends before the store */
 /* clang-format on */
 

@@ -102,6 +102,8 @@ struct health {
         uint32_t peaks_ms[2];  /* worst delays of this and the last period */
         uint64_t peak_period;  /* number of this period */
         uint64_t overlap_until_ms; /* see health_overlap_ms() */
+        uint64_t term;             /* at the last tick */
+        uint32_t leaderless_terms; /* begun since the last leader */
         bool is_agreed;            /* leader: all voters follow its timing */
         bool has_rank;             /* follower: its timeout is not random */
     } timing;

@@ -11,8 +11,10 @@
  *
  * Followers do not draw their timeouts: they campaign in the leader's order of
  * succession, so votes are not split and the best member is first. A member
- * without a leader uses at least the default, and random timeouts.
+ * without a leader uses at least the default, and random timeouts. It
+ * has no reports, so it doubles its timeout when elections keep failing.
  */
+#include "base/bug.h"
 #include "internal.h"
 
 enum {
@@ -167,6 +169,20 @@ static uint32_t timing_of_leader(struct health *h,
                                                          : t->election_ms;
 }
 
+/* A term begins only after a pre-vote, so a majority is reachable. One term
+ * without a leader may be a split vote; after two, the votes are too slow. */
+static uint32_t timing_without_leader(struct health *h)
+{
+    struct health_timing *t = &h->timing;
+    bool is_new_term = raft_term(h->raft) != t->term;
+    bool backs_off =
+        is_new_term && ++t->leaderless_terms > 2 && !HAS_BUG(LIFE_NO_BACKOFF);
+    /* A candidate's own vote must be durable before its timeout. */
+    uint64_t own_ms = h->own.is_disk_slow ? h->own.fsync_now_us / 500 : 0;
+    uint64_t ms = timing_max(t->election_ms << backs_off, own_ms);
+    return timing_round_up(timing_max(ms, DEFAULT_ELECTION_MS));
+}
+
 /* *ret_rank is 0 unless the leader's timing is in force. */
 static uint32_t timing_of_follower(struct health *h, uint64_t leader,
                                    uint32_t *ret_rank)
@@ -182,10 +198,7 @@ static uint32_t timing_of_follower(struct health *h, uint64_t leader,
     }
     h->unreported_ticks = leader ? h->unreported_ticks + 1 : 0;
     if (leader == 0 || order->leader != leader) {
-        /* A candidate's own vote must be durable before its timeout. */
-        uint64_t own_ms = h->own.is_disk_slow ? h->own.fsync_now_us / 500 : 0;
-        uint64_t ms = timing_max(h->timing.election_ms, own_ms);
-        return timing_round_up(timing_max(ms, DEFAULT_ELECTION_MS));
+        return timing_without_leader(h);
     }
     if (order->election_ms == 0) {
         if (of_leader && of_leader->has_fixed_timing) {
@@ -218,6 +231,8 @@ void health_timing_tick(struct health *h, const struct raft_status *now,
         t->lowerable_ms = 0;
         t->election_ms = timing_of_follower(h, now->leader, &rank);
     }
+    t->term = now->term;
+    t->leaderless_terms = now->leader ? 0 : t->leaderless_terms;
     if (rank) {
         /* A leader steps down at most two election timeouts after the last
          * response of a majority. A leader that stalls counts no ticks, so a
