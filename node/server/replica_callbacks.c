@@ -106,7 +106,8 @@ static void replica_callbacks_apply_other(struct node *n,
             node_removed_soon(n);
         }
     } else if (replica_status(n->replica)->role == RAFT_LEADER &&
-               replica_status(n->replica)->term == e->term) {
+               replica_status(n->replica)->term == e->term &&
+               !lease_is_primary(n->store.lessor)) {
         /* The first entry of a new leader. Every earlier entry is applied, so
          * the leases' remaining times can start here. */
         lease_promote(n->store.lessor, loop_clock_ms(n->loop),

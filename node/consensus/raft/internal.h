@@ -118,9 +118,10 @@ struct raft_witness {
     uint32_t pause_ticks; /* until the next request, after a failed one */
     /* Leader: ticks for which the members alone have had no majority. */
     uint32_t lacking_ticks;
-    /* Leader: ticks for which they have had one again, all entries included. */
-    uint32_t complete_ticks;
-    uint64_t commit; /* commit index at the previous tick */
+    /* Leader: the last entry of witness_probe(), and its age. */
+    uint64_t probe_index;
+    uint32_t probe_ticks;
+    bool is_probing; /* false once that entry is late */
 };
 
 struct raft {

@@ -158,7 +158,9 @@ bool raft_progress_rejected(struct raft_peer *p, uint64_t index, uint64_t hint)
 
 bool raft_progress_is_stalled(const struct raft *r, const struct raft_peer *p)
 {
-    return r->stall_ticks != 0 && p->stalled_ticks >= r->stall_ticks;
+    /* If the witness has voted first, the member still has to sync its vote. */
+    uint32_t syncs = r->term == r->renewed_term && p->match == 0 ? 2 : 1;
+    return r->stall_ticks != 0 && p->stalled_ticks >= syncs * r->stall_ticks;
 }
 
 /* Heartbeats are acknowledged without a write, so a member whose disk hangs

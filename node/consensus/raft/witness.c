@@ -11,7 +11,7 @@
  * records the members that still respond as the replication set of its term.
  * From then on an entry is committed when the whole set has it; the witness
  * gets no further request. A term has at most one record. When the members
- * alone have a majority again and the last commit index, the leader begins a
+ * alone have a majority again that keeps up, the leader begins a
  * new term by an election, in which the witness again has no part.
  *
  * Candidate. It requests the witness's vote only when it alone is missing. The
@@ -219,7 +219,8 @@ static void witness_request_vote(struct raft *r)
 void raft_witness_elected(struct raft *r)
 {
     bool has_vote =
-        r->witness.vote == RAFT_VOTE_GRANTED && r->term != r->renewed_term;
+        r->witness.vote == RAFT_VOTE_GRANTED &&
+        (r->term != r->renewed_term || HAS_BUG(LIFE_SLOW_VOTER_FAILS));
     for (uint32_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         bool is_silent = has_vote && p->vote != RAFT_VOTE_GRANTED;
@@ -242,36 +243,47 @@ static bool witness_may_record(const struct raft *r)
     return true;
 }
 
-/* The number of voters that respond; *ret_complete: those of them that have the
- * commit index of the previous tick. */
-static uint32_t witness_count_active(const struct raft *r,
-                                     uint32_t *ret_complete)
+/* Counts the voters that respond and have the log up to `index`. */
+static uint32_t witness_count_active(const struct raft *r, uint64_t index)
 {
-    uint32_t active = 0, complete = 0;
+    uint32_t active = 0;
     for (uint32_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
-        if (!p->is_learner && !raft_progress_has_failed(r, p)) {
-            active++;
-            complete += p->match >= r->witness.commit;
-        }
+        active += !p->is_learner && !raft_progress_has_failed(r, p) &&
+                  p->match >= index;
     }
-    *ret_complete = complete;
     return active;
+}
+
+/* Ends the record when a majority of the members has responded for an election
+ * timeout, and has stored an empty entry in well under the time of a stall. A
+ * slower majority would soon cause another record and election. */
+static void witness_probe(struct raft *r)
+{
+    struct raft_witness *w = &r->witness;
+    w->probe_ticks++;
+    if (witness_count_active(r, w->probe_index) < raft_quorum_size(r)) {
+        bool is_late = 4 * (w->probe_ticks + 1) > 3 * r->stall_ticks &&
+                       r->stall_ticks && !HAS_BUG(LIFE_SLOW_MEMBER_RETURNS);
+        w->is_probing &= !is_late && w->lacking_ticks == 0;
+    } else if (!w->is_probing) {
+        w->is_probing =
+            raft_replication_propose(r, &(struct raft_entry){0}, 1) == 0;
+        w->probe_index = raft_log_last(&r->log);
+        w->probe_ticks = 0;
+    } else if (w->probe_ticks >= r->config.election_ticks && !r->transferee &&
+               !r->leaving) {
+        raft_election_renew(r);
+    }
 }
 
 static void witness_lead(struct raft *r)
 {
     struct raft_witness *w = &r->witness;
-    uint32_t complete, need = raft_quorum_size(r);
-    uint32_t active = witness_count_active(r, &complete);
-    w->commit = r->log.commit;
+    uint32_t active = witness_count_active(r, 0), need = raft_quorum_size(r);
     w->lacking_ticks = active < need ? w->lacking_ticks + 1 : 0;
-    w->complete_ticks = complete >= need ? w->complete_ticks + 1 : 0;
     if (w->has_record) {
-        if (w->complete_ticks >= r->config.election_ticks && !r->transferee &&
-            !r->leaving) {
-            raft_election_renew(r);
-        }
+        witness_probe(r);
     } else if (!w->is_waiting && active + 1 == need && w->pause_ticks == 0 &&
                witness_may_record(r)) {
         witness_request(r, RAFT_WITNESS_RECORD);
@@ -333,9 +345,8 @@ static bool witness_set_is_active(const struct raft *r)
 
 bool raft_witness_is_active(const struct raft *r)
 {
-    uint32_t complete;
     return r->conf.witness != 0 &&
-           witness_count_active(r, &complete) + 1 >= raft_quorum_size(r) &&
+           witness_count_active(r, 0) + 1 >= raft_quorum_size(r) &&
            (r->witness.has_record
                 ? witness_set_is_active(r)
                 : r->witness.answer_ticks || !witness_is_overdue(r));

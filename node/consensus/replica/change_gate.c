@@ -78,25 +78,25 @@ bool replica_change_waits(struct replica *r, const struct bytes *data)
 {
     struct member_change c;
     struct raft_status now;
-    if (raft_conf_change_pending(r->raft)) {
-        return true;
-    }
+    bool is_pending = raft_conf_change_pending(r->raft);
     raft_get_status(r->raft, &now);
     if (now.role != RAFT_LEADER ||
         member_change_decode(bytes_slice(data), &c) != 0) {
-        return false;
+        return is_pending;
     }
     struct witness_change w = replica_witness_change(r, &c);
     bool ends_majority =
         r->config.is_strict && replica_change_ends_majority(r, &c);
     member_release(&c.member);
     if (raft_conf(r->raft)->witness == 0) {
-        return ends_majority;
+        return is_pending || ends_majority;
     }
     bool waits = w.changes_voters && !(w.removes_silent_voter &&
                                        (now.uses_witness || w.has_majority));
     r->waits_for_witness |= waits && !w.has_silent_voter && !now.uses_witness;
-    return waits;
+    /* A host that keeps asking to join must not delay the removal forever. */
+    return is_pending || waits ||
+           (c.type == RAFT_CONF_ADD_LEARNER && r->witness_wait_ticks);
 }
 
 /* A voter that has just failed does not count as silent yet. The witness would

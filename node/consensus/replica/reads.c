@@ -61,6 +61,9 @@ static void request_read_index(struct replica *r, struct read_batch *b)
 {
     b->requested_ms = r->now_ms;
     b->is_requested = raft_read_index(r->raft, ++r->next_request) == 0;
+    if (HAS_BUG(LIFE_LATE_READ_DISCARDED)) {
+        b->first_request = r->next_request;
+    }
 }
 
 void replica_reads_begin(struct replica *r)

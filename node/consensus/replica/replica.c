@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/err.h"
 #include "internal.h"
@@ -116,7 +117,8 @@ static void note_changes(struct replica *r)
     } else if (now->leader != 0) {
         r->leaderless_since_ms = 0;
     }
-    if (now->leader != 0 && now->leader != r->last_leader) {
+    if (now->leader != 0 && r->last_leader != 0 &&
+        now->leader != r->last_leader) {
         replica_reads_fail(r, ERR_LEADER_CHANGED);
     }
     if (now->leader != 0 && now->leader != before.leader) {
@@ -127,17 +129,17 @@ static void note_changes(struct replica *r)
     r->callbacks.changed(r->callbacks.ctx, &before, now);
 }
 
-/* The length of a tick follows the network, these two durations do not. */
+/* The length of a tick follows the network, these two durations do not. A write
+ * may wait for two syncs, so a stall is less than half of the request timeout,
+ * which depends only on the configured election timeout. */
 static void replica_set_witness_ticks(struct replica *r)
 {
-    const struct health_status *timing = health_status(r->health);
-    uint32_t divisor = r->config.health.time_divisor;
-    uint32_t tick_ms = timing->heartbeat_ms * (divisor ? divisor : 1);
-    uint32_t stall_ticks = STALL_MS / tick_ms;
-    uint32_t election_ticks = timing->election_ms / timing->heartbeat_ms;
-    raft_set_witness_ticks(
-        r->raft, stall_ticks > election_ticks ? stall_ticks : election_ticks,
-        WITNESS_ANSWER_MS / tick_ms);
+    uint32_t divisor = MAX(r->config.health.time_divisor, 1);
+    uint32_t tick_ms = health_status(r->health)->heartbeat_ms * divisor;
+    uint32_t election_ms =
+        (uint32_t)r->config.tick_ms * r->config.raft.election_ticks * divisor;
+    raft_set_witness_ticks(r->raft, MAX(STALL_MS, election_ms) / tick_ms,
+                           WITNESS_ANSWER_MS / tick_ms);
 }
 
 void replica_tick(struct replica *r, uint64_t now_ms)

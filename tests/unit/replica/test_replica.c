@@ -277,6 +277,20 @@ static void a_read_waits_until_it_is_applied(void **state)
     finish();
 }
 
+static void a_read_waits_for_the_first_leader(void **state)
+{
+    struct read rd;
+    start(1);
+    ask_read(&rd);
+    for (int i = 0; i < 30 && rd.calls == 0; i++) {
+        tick(1);
+        sync_log();
+    }
+    assert_int_equal(rd.calls, 1);
+    assert_int_equal(rd.err, 0);
+    finish();
+}
+
 static void asks_again(struct replica_read *rd, int err)
 {
     struct read *r = container_of(rd, struct read, base);
@@ -293,9 +307,13 @@ static void a_read_that_fails_may_ask_again(void **state)
     struct read a = {.base = {.done = asks_again}}, b = a;
     start(2);
     pass();
-    replica_read(rig.r, &a.base);
-    pass(); /* there is no leader */
     struct raft_message m = from_leader(RAFT_MSG_HEARTBEAT);
+    replica_step(rig.r, &m);
+    replica_read(rig.r, &a.base);
+    pass();
+    m = from_leader(RAFT_MSG_HEARTBEAT);
+    m.from = THIRD;
+    m.term++;
     replica_step(rig.r, &m);
     replica_read(rig.r, &b.base);
     pass();
@@ -440,6 +458,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_proposal_is_answered_when_it_is_durable),
+        cmocka_unit_test(a_read_waits_for_the_first_leader),
         cmocka_unit_test(committed_entries_wait_for_room),
         cmocka_unit_test(a_cancelled_one_is_applied_and_not_called),
         cmocka_unit_test(an_heir_hears_of_what_raft_has),
