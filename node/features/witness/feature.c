@@ -535,6 +535,7 @@ static const struct witness_stamp *witness_new_stamp(struct witness_member *w,
     const struct raft_status *now = replica_status(node_replica(n));
     w->activity = WITNESS_STAMPING;
     w->stamp_term = now->term;
+    w->is_stamp_new = id != node_members(n)->witness;
     w->stamp = (struct witness_stamp){
         .id = id,
         .nonce = node_random(),
@@ -587,7 +588,7 @@ static void witness_continue_verifying(struct witness_member *w)
     }
     enum witness_verify_result result = witness_verify_poll(w, &id);
     const struct member *m = members_find(node_members(n), id);
-    bool is_new = w->stamp.id != node_members(n)->witness;
+    bool is_new = w->is_stamp_new;
     if (result == WITNESS_VERIFY_PENDING) {
         return;
     }

@@ -51,6 +51,7 @@ struct witness_member {
      * with another id than the configured one creates a witness. */
     enum { WITNESS_IDLE, WITNESS_STAMPING, WITNESS_VERIFYING } activity;
     struct witness_stamp stamp;
+    bool is_stamp_new; /* It creates a witness, and is not of a removed one. */
     uint64_t stamp_term;  /* term in which this member has stored it */
     uint64_t verified_id; /* a new witness that may be proposed; 0: none */
     uint64_t copied_id;   /* a witness of which a voter uses a copy; 0: none */
