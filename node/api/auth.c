@@ -288,13 +288,16 @@ static void auth_signed(void *ctx)
     grpc_call_unref(call);
 }
 
-/* If users or permissions changed while the password was compared, it may be
- * another password now: compare again. */
+/* A password that has changed in the meantime is compared again. */
 static void auth_login_applied(struct api_call *c)
 {
     struct login *l = container_of(c, struct login, job.base);
-    struct jwt *signer = auth_signer(apply_auth(c->api->config.apply));
-    if (l->auth_revision == api_auth_revision(c->api)) {
+    struct auth *auth = apply_auth(c->api->config.apply);
+    struct jwt *signer = auth_signer(auth);
+    struct slice hash;
+    if (auth_get_hash(auth, l->job.name, &hash) == 0 &&
+        slice_eq_str(hash, l->job.hash)) {
+        l->auth_revision = api_auth_revision(c->api);
         OPENSSL_cleanse((void *)(uintptr_t)l->job.given.data,
                         l->job.given.size);
         if (signer && c->out.err == 0) {
@@ -371,7 +374,6 @@ static void api_auth_compare(struct api_call *c)
         api_fail(c->call, err);
         return;
     }
-    l->auth_revision = api_auth_revision(c->api);
     l->job.hash = arena_printf(grpc_call_arena(c->call), "%.*s", (int)hash.size,
                                (const char *)hash.data);
     l->job.done = propose_token;

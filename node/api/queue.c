@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/bug.h"
 #include "proto/proto.h"
 #include "session.h"
 
@@ -192,6 +193,11 @@ static void api_queue_leave(struct api_session *s)
     mine.target = PB__COMPARE__COMPARE_TARGET__MOD;
     mine.target_union_case = PB__COMPARE__TARGET_UNION_MOD_REVISION;
     mine.mod_revision = s->mod_revision;
+    if (HAS_BUG(LIFE_RETRY_UNMARKED)) {
+        mine.target = PB__COMPARE__COMPARE_TARGET__CREATE;
+        mine.target_union_case = PB__COMPARE__TARGET_UNION_CREATE_REVISION;
+        mine.create_revision = s->create_revision;
+    }
     mine.key = proto_binary(s->key);
     Pb__DeleteRangeRequest del = PB__DELETE_RANGE_REQUEST__INIT;
     del.key = proto_binary(s->key);

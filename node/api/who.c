@@ -266,8 +266,19 @@ struct held_call {
     struct api_wait wait;
     struct api *api;
     struct grpc_call *call;
-    uint64_t until_ms;
+    uint64_t began_ms;
 };
+
+/* A token from beyond the log is probably from before a restore, and its client
+ * must learn in time that it has to log in again. */
+static uint64_t api_who_wait_ms(struct api *a, const struct grpc_call *call)
+{
+    struct slice letters;
+    bool is_beyond = auth_is_on(apply_auth(a->config.apply)) &&
+                     auth_token_split(api_token(call), &letters) >
+                         replica_status(a->config.replica)->last_index;
+    return is_beyond ? API_APPLIED_WAIT_MS : a->config.request_timeout_ms;
+}
 
 /* Resumes a call that was held for its token, for authentication to be enabled
  * or for the versions of the members, or ends it. */
@@ -277,7 +288,8 @@ static bool api_who_poll_held(struct api_wait *w)
     struct grpc_call *call = q->call;
     bool is_there = grpc_call_alive(call);
     int err = is_there ? api_admit(q->api, call) : 0;
-    if (err == ERR_AGAIN && api_now_ms(q->api) < q->until_ms) {
+    if (err == ERR_AGAIN &&
+        api_now_ms(q->api) < q->began_ms + api_who_wait_ms(q->api, call)) {
         return false;
     }
     if (err) {
@@ -292,12 +304,8 @@ static bool api_who_poll_held(struct api_wait *w)
 void api_hold(struct api *a, struct grpc_call *call)
 {
     struct held_call *q = arena_zalloc(grpc_call_arena(call), sizeof *q);
-    uint64_t wait_ms = auth_is_on(apply_auth(a->config.apply))
-                           ? API_APPLIED_WAIT_MS
-                           : a->config.request_timeout_ms;
-    *q = (struct held_call){.api = a,
-                            .call = grpc_call_ref(call),
-                            .until_ms = api_now_ms(a) + wait_ms};
+    *q = (struct held_call){
+        .api = a, .call = grpc_call_ref(call), .began_ms = api_now_ms(a)};
     grpc_call_hold(call);
     api_wait_for(a, &q->wait, api_who_poll_held);
 }
