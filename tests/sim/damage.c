@@ -121,7 +121,8 @@ void sim_damage_store(struct sim *s, struct sim_member *m)
         sim_trace(s, "m%" PRIu32 " has an older store", m->place);
         store_rename(m, "", ".lost");
         store_rename(m, ".old", "");
-    } else if (s->seed % 4 == 1 && sim_chance(&s->faults, LOSS_PERMILLE)) {
+    } else if (sim_setting("store loss") % 4 == 1 &&
+               sim_chance(&s->faults, LOSS_PERMILLE)) {
         sim_trace(s, "m%" PRIu32 " loses its store", m->place);
         store_rename(m, "", ".lost");
         s->lost_stores++;

@@ -225,7 +225,7 @@ static int reserve(int fd, off_t offset, off_t size)
 static uint32_t sector_bytes(int fd)
 {
     static const uint32_t sizes[] = {0, SECTOR, WAL_IO_BLOCK_SIZE};
-    return sizes[sim_world()->seed / 5 % 3];
+    return sizes[sim_setting("sector") / 5 % 3];
 }
 
 static int set_direct(int fd, bool is_on)

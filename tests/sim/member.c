@@ -55,16 +55,20 @@ static void configure(struct sim *s, struct sim_member *m)
     m->config = (struct config){
         .name = mem_printf("m%" PRIu32, m->place),
         .data_dir = m->dir,
-        .snapshot_count = s->seed % 3 ? CONFIG_SNAPSHOT_COUNT : 40,
-        .snapshot_catchup_entries = keeps[s->seed / 3 % 4],
+        .snapshot_count =
+            sim_setting("snapshots") % 3 ? CONFIG_SNAPSHOT_COUNT : 40,
+        .snapshot_catchup_entries = keeps[sim_setting("kept entries") / 3 % 4],
         .heartbeat_interval_ms = SIM_TICK_MS,
         .election_timeout_ms = SIM_TICK_MS * SIM_ELECTION_TICKS,
-        .timing_given = s->seed % 7 == 0 && m->place % 2 == 0,
+        .timing_given =
+            sim_setting("fixed timing") % 7 == 0 && m->place % 2 == 0,
         .leader_priority =
-            s->seed % 11 < 3 && !s->has_slow_phase ? m->place % 3 : 1,
-        .pre_vote = s->seed % 3 != 0,
+            sim_setting("priorities") % 11 < 3 && !s->has_slow_phase
+                ? m->place % 3
+                : 1,
+        .pre_vote = sim_setting("pre-vote") % 3 != 0,
         .max_learners = 2,
-        .strict_reconfig_check = s->seed % 4 != 0,
+        .strict_reconfig_check = sim_setting("strict") % 4 != 0,
     };
 }
 
@@ -184,7 +188,7 @@ static bool may_apply(void *ctx, bool begins_pass)
 {
     struct sim_member *m = member_of(ctx);
     struct sim *s = sim_world();
-    bool pauses = s->seed % 23 == 1 && !s->is_calm &&
+    bool pauses = sim_setting("pauses") % 23 == 1 && !s->is_calm &&
                   sim_chance(&s->disk, begins_pass ? 500 : 200);
     return m->callbacks.may_apply(m->callbacks.ctx, begins_pass) && !pauses;
 }
@@ -216,7 +220,7 @@ static struct wal_config log_config(struct node *n)
 {
     return (struct wal_config){
         .dir = n->paths.wal,
-        .segment_bytes = 4096u << sim_world()->seed % 5,
+        .segment_bytes = 4096u << sim_setting("segment") % 5,
         .no_thread = true,
         .fatal = boot_kvdb_config(n).fatal,
         .ctx = n,
@@ -226,8 +230,9 @@ static struct wal_config log_config(struct node *n)
 static int open_log(struct node *n, struct boot_log *log)
 {
     /* Training takes long, so few runs have dictionaries. */
-    wal_compress_after_bytes = sim_world()->seed % 3 ? UINT64_MAX : 0;
-    mvcc_train_bytes_min = sim_world()->seed % 16 == 5 ? 4000 : SIZE_MAX / 2;
+    wal_compress_after_bytes = sim_setting("compression") % 3 ? UINT64_MAX : 0;
+    mvcc_train_bytes_min =
+        sim_setting("training") % 16 == 5 ? 4000 : SIZE_MAX / 2;
     struct wal_config wc = log_config(n);
     struct wal_identity who = {n->id, n->cluster_id};
     struct wal_replay replay;
@@ -243,15 +248,18 @@ static int open_replica(struct sim *s, struct sim_member *m,
 {
     struct replica_config rc;
     boot_replica_config(&m->node, sim_pick(&s->faults, UINT32_MAX), &rc);
-    rc.raft.message_bytes_max = 64u << s->seed % 9;
-    rc.raft.inflight_max = 1 + (uint32_t)(s->seed % 17);
-    rc.raft.check_quorum = s->seed % 5 != 0; /* safety does not depend on it */
-    rc.raft.inflight_bytes_max = s->seed % 13 ? 0 : 2000;
+    uint64_t unstable = sim_setting("unstable") % 19;
+    uint64_t accepted = sim_setting("accepted") % 23;
+    rc.raft.message_bytes_max = 64u << sim_setting("message size") % 9;
+    rc.raft.inflight_max = 1 + (uint32_t)(sim_setting("in flight") % 17);
+    rc.raft.check_quorum =
+        sim_setting("check quorum") % 5 != 0; /* safety does not depend on it */
+    rc.raft.inflight_bytes_max = sim_setting("bytes in flight") % 13 ? 0 : 2000;
     rc.raft.unstable_bytes_max =
-        s->seed % 19 < 3 ? s->seed % 19 * 1000 : rc.raft.unstable_bytes_max;
-    rc.raft.entry_overhead_bytes = s->seed % 3 * 20;
-    rc.raft.log_bytes_reserve = s->seed % 2 * 1000;
-    rc.raft.log_bytes_accepted_max = s->seed % 23 < 4 ? s->seed % 23 * 500 : 0;
+        unstable < 3 ? unstable * 1000 : rc.raft.unstable_bytes_max;
+    rc.raft.entry_overhead_bytes = sim_setting("overhead") % 3 * 20;
+    rc.raft.log_bytes_reserve = sim_setting("reserve") % 2 * 1000;
+    rc.raft.log_bytes_accepted_max = accepted < 4 ? accepted * 500 : 0;
     /* Every third member behaves as an etcd. */
     rc.raft.has_epochs = m->place % 3 != 2;
     rc.health.time_divisor = SIM_TIME_DIVISOR;
@@ -264,7 +272,7 @@ static int open_replica(struct sim *s, struct sim_member *m,
     callbacks.install = install;
     callbacks.note = note;
     callbacks.pass_after = pass_after;
-    replica_group_sample_entries = 4u << s->seed % 7;
+    replica_group_sample_entries = 4u << sim_setting("group sample") % 7;
     return boot_replica(&m->node, log, &rc, &callbacks);
 }
 
@@ -496,7 +504,7 @@ static void defragment(struct sim *s, const struct store *store)
 {
     struct kvdb *db = store->db;
     static const uint32_t permille[] = {0, 2, 8, 30};
-    if (sim_chance(&s->upkeep, permille[s->seed % 4])) {
+    if (sim_chance(&s->upkeep, permille[sim_setting("flushes") % 4])) {
         kvdb_slice_bytes = 1 + sim_pick(&s->upkeep, 10000);
         if (sim_chance(&s->upkeep, 500)) {
             mvcc_defragment(store->mvcc, defragmented, NULL);

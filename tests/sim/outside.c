@@ -243,7 +243,7 @@ struct kvdb_config boot_kvdb_config(struct node *n)
         .path = n->repair.lacks_store ? n->paths.blank : n->paths.store,
         .no_fsync = true,
         .no_thread = true,
-        .is_unpacked = sim_world()->seed % 5 == 0,
+        .is_unpacked = sim_setting("unpacked") % 5 == 0,
         .fatal = storage_failed,
         .ctx = n,
     };

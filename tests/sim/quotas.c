@@ -14,7 +14,7 @@ static const char *const prefixes[SIM_PREFIXES] = {"k", "k0", "k05", "k1",
 
 bool sim_quotas_draw(struct sim *s, struct sim_op *op)
 {
-    if (s->seed % 4 != 3 || !sim_chance(&s->clients, 40)) {
+    if (sim_setting("quotas") % 4 != 3 || !sim_chance(&s->clients, 40)) {
         return false;
     }
     op->key = (uint8_t)sim_pick(&s->clients, SIM_PREFIXES);

@@ -373,6 +373,8 @@ void sim_fail(struct sim *s, const char *format, ...)
 
 /* world.c. Returns 0, or 1 with s->failure set. */
 int sim_run(struct sim *s);
+/* A number that depends only on the seed and the name. */
+uint64_t sim_setting(const char *name);
 struct sim *sim_world(void); /* the current run */
 
 /* member.c */

@@ -119,7 +119,7 @@ static void draw_weather_of_witness(struct sim *s)
 {
     if (s->has_witness) {
         s->weather.conf_permille =
-            s->seed % 8 == 1 ? s->weather.conf_permille / 20 : 0;
+            sim_setting("changes") % 8 == 1 ? s->weather.conf_permille / 20 : 0;
         s->storm_ms *= 3;
     }
 }
@@ -379,7 +379,8 @@ static void bootstrap(struct sim *s)
 {
     uint32_t count = 1 + (uint32_t)sim_pick(&s->faults, 5);
     if (s->has_witness) {
-        count = s->seed % 32 < 4 ? 4 : 2;
+        count =
+            sim_setting("four voters") % 32 < 4 || s->has_slow_phase ? 4 : 2;
     } else if (s->has_slow_phase) {
         count = 3 + count % 3;
     }
@@ -407,6 +408,15 @@ static void bootstrap(struct sim *s)
     buf_release(&text);
 }
 
+uint64_t sim_setting(const char *name)
+{
+    /* Tests name lower seeds, whose runs must stay the same. */
+    const uint64_t first_independent = 1798600000000;
+    struct rng r = {table_hash_u64(table_hash(slice_str(name)), world->seed)};
+    return world->seed < first_independent ? world->seed
+                                           : rng_below(&r, UINT32_MAX);
+}
+
 static void seed_streams(struct sim *s)
 {
     struct rng *streams[SEED_STREAMS] = {&s->net, &s->disk, &s->clients,
@@ -421,8 +431,8 @@ int sim_run(struct sim *s)
 {
     world = s;
     seed_streams(s);
-    s->has_witness = s->seed % 4 == 1;
-    s->has_slow_phase = s->seed % 32 == 2;
+    s->has_witness = sim_setting("witness") % 4 == 1;
+    s->has_slow_phase = sim_setting("slow phase") % 32 == 2;
     sim_model_init(&s->model);
     sim_disk_use();
     draw_weather(s);
