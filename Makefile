@@ -50,7 +50,7 @@ endif
 endif
 
 .DEFAULT_GOAL := all
-FLAVOURS := rel pic san tsan bug fuzz
+FLAVOURS := rel pic san tsan bug fuzz cover
 
 # The features of the node, in initialization order. Each is a directory in node/features, whose README.md explains them.
 ALL_FEATURES := audit discovery gateway console load proxy search sharing takeover timeline webhooks witness
@@ -156,6 +156,8 @@ LDFLAGS_tsan := -fsanitize=thread $(GOLD)
 # Contains the injectable bugs of base/bug.h; only for the simulator.
 CFLAGS_bug := $(CFLAGS_rel) -DCOFRE_BUGS
 LDFLAGS_bug := $(LDFLAGS_rel)
+CFLAGS_cover := -std=gnu11 -O0 --coverage
+LDFLAGS_cover := $(LDFLAGS_rel) -Wl,-u,__gcov_dump
 # For libFuzzer. With trace-pc tests/fuzz/lib/lib.c counts the steps that an input causes. pointer-overflow is off, because clang, unlike gcc, reports
 # NULL + 0, which an empty slice computes; AddressSanitizer reports reads through wrong pointers.
 CC_fuzz := clang

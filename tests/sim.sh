@@ -4,6 +4,8 @@
 #   tests/sim.sh bugs BUILD JOBS
 set -euo pipefail
 
+# Page faults are a third of a run's time, and huge pages avoid most of them.
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 log=$(mktemp)
 BY_CHECK='check[a-z_]*: Assertion'
 trap 'rm -f "$log"' EXIT
@@ -16,12 +18,18 @@ LIFE_BUGS_RUNS=3000
 declare -A FIRST_SEEDS=([VOTE_FORGOTTEN]=246 [CONF_COMMIT_LOST]=1334 [COMMITTED_UNMATCHED]=3346
     [WITNESS_TERM_IGNORED]=237 [WITNESS_NOT_INFORMED]=205 [READ_ALONE]=130 [SNAPSHOT_OVER_NEWER]=217
     [APPEND_UNMATCHED]=212 [LEARNER_COUNTS]=388 [STOP_PROMISES]=882 [CACHE_BELIEVED]=197
-    [FLUSH_BEFORE_LOG]=224 [TORN_TAKEN]=311 [WITNESS_KEPT]=77 [LIFE_STALLED_COUNTS]=681
-    [PROPOSAL_AFTER_SNAPSHOT]=132 [LIFE_HISTORY_IGNORED]=506 [LIFE_EPOCH_IGNORED]=202
-    [LIFE_COPY_TRUSTED]=1040 [LIFE_RENAME_TRUSTED]=260530 [LIFE_STALL_IGNORED]=298
-    [LIFE_CONTRADICTION_IGNORED]=773 [LIFE_VOTE_DISCARDED]=11855 [LIFE_SINGLE_WAITS]=5861
-    [LIFE_NO_DEADLINE]=91344 [LIFE_SHORT_LOG_SERVED]=176 [LIFE_WITNESS_UNREVOKED]=50
-    [LIFE_RETIRED_BELIEVED]=30000000 [LIFE_REPAIR_REJOINS]=30000006 [LIFE_REPAIR_BUMPS_FIRST]=30000059)
+    [FLUSH_BEFORE_LOG]=224 [TORN_TAKEN]=311 [WITNESS_KEPT]=77 [PROPOSAL_AFTER_SNAPSHOT]=132
+    [LIFE_HISTORY_IGNORED]=506 [LIFE_SHORT_LOG_SERVED]=176
+    [LIFE_RETIRED_BELIEVED]=30000000 [LIFE_REPAIR_REJOINS]=30000006 [LIFE_REPAIR_BUMPS_FIRST]=30000059
+    [LIFE_SLOW_VOTER_FAILS]=40000000 [LIFE_SLOW_MEMBER_RETURNS]=40000145 [LIFE_NO_BACKOFF]=40000000
+    [LIFE_LATE_READ_DISCARDED]=40000000 [LIFE_RETRY_UNMARKED]=40000000)
+# The number of hosts and the faults with which a rare bug is found within a few hundred seeds.
+declare -A SITUATIONS=([LIFE_RENAME_TRUSTED]='2 SHARE_SMB,SHARE_SLOW,CUT'
+    [LIFE_SINGLE_WAITS]='2 SHARE_EMPTIED,REMOVE,CRASH' [LIFE_COPY_TRUSTED]='2 SHARE_COPIED,CUT'
+    [LIFE_VOTE_DISCARDED]='2 SHARE_SLOW,CRASH' [LIFE_NO_DEADLINE]='2 REMOVE,DISK_HANGS'
+    [LIFE_STALL_IGNORED]='2 DISK_HANGS' [LIFE_STALLED_COUNTS]='3 DISK_HANGS'
+    [LIFE_CONTRADICTION_IGNORED]='3 VOLUMES_REVERTED,CUT' [LIFE_EPOCH_IGNORED]='3 VOLUMES_REVERTED,CRASH'
+    [LIFE_WITNESS_UNREVOKED]='2 RECOVER' [LIFE_SLOW_MEMBER_RETURNS]='2 SHARE_SMB')
 BUGS_STORM_MS=5000 # longer than the storms that seeds draw
 # Bugs that an assertion of the member must find before the model does.
 CHECKED=' FLUSH_AHEAD LOG_RELEASED_EARLY WATCH_FORGOTTEN LEASE_MISPLACED LEASE_SHARES_KEY '
@@ -65,7 +73,7 @@ runs() {
 }
 
 bugs() {
-    local build=$1 jobs=$2 bug found=0 missed=0
+    local build=$1 jobs=$2 bug hosts faults found=0 missed=0
     for bug in $("$build/sim.bug" --list-bugs | grep -v '^LIFE_'); do
         if "$build/sim.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" --runs $BUGS_RUNS --jobs "$jobs" \
             --storm $BUGS_STORM_MS --until-failure --no-shrinking >"$log" 2>&1; then
@@ -92,7 +100,9 @@ bugs() {
         fi
     done
     for bug in $("$build/sim.bug" --list-bugs | grep '^LIFE_'); do
+        read -r hosts faults <<<"${SITUATIONS[$bug]:-}"
         if "$build/life.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" \
+            ${hosts:+--hosts "$hosts" --faults "$faults"} \
             --runs $LIFE_BUGS_RUNS --jobs "$jobs" --until-failure >"$log" 2>&1; then
             echo "$bug: not found in $LIFE_BUGS_RUNS seeds"
             missed=$((missed + 1))

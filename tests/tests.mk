@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -92,11 +92,17 @@ sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
 	@tests/sim.sh bugs $(BUILD) $(JOBS)
 # The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
 define life_simulator
-$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c))
-$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c)) $(call node_parts,$(1),all) $(BUILD)/$(1)/librestore.a
+$(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c tests/life/apps/*.c))
+$(BUILD)/life.$(1): $(patsubst %.c,$(BUILD)/$(1)/%.o,$(wildcard tests/life/*.c tests/life/apps/*.c)) $(call node_parts,$(1),all) $(BUILD)/$(1)/librestore.a
 	$$(call link,$(1),$(LLHTTP) $$(NODE_LIBS))
 endef
-$(foreach f,rel san bug,$(eval $(call life_simulator,$(f))))
+$(foreach f,rel san bug cover,$(eval $(call life_simulator,$(f))))
+# Only the code that sim-coverage reports is instrumented.
+UNCOVERED := $(filter-out node/api/% node/state/%,$(shell find node client/restore tests/life -name '*.c')) $(GEN_C:$(BUILD)/%=%)
+$(UNCOVERED:%.c=$(BUILD)/cover/%.o): $(BUILD)/cover/%.o: $(BUILD)/rel/%.o
+	@mkdir -p $(@D) && cp $< $@
+sim-coverage: $(BUILD)/life.cover
+	@tests/coverage.sh $(BUILD) $(JOBS)
 life: $(BUILD)/life.rel $(BUILD)/life.san
 	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
 # Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.

@@ -186,9 +186,14 @@ int __wrap_apply_entry(struct apply *a, uint64_t index, uint64_t term,
         return __real_apply_entry(a, index, term, data, out);
     }
     struct node *n = p->node;
-    int64_t before = branches_content(p)->revision;
+    int64_t before = world.has_apps ? mvcc_revision(n->store.mvcc)
+                                    : branches_content(p)->revision;
     int err = __real_apply_entry(a, index, term, data, out);
     int64_t revision = mvcc_revision(n->store.mvcc);
+    if (world.has_apps) {
+        apps_note_entry(n, index, revision != before);
+        return err;
+    }
     struct known_history *l = checks_history(n);
     if (revision != before) {
         branches_add_write(&p->content, data, revision);

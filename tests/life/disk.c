@@ -193,6 +193,17 @@ void __wrap_wal_close(struct wal *w)
     disk_note_log(0, NULL);
 }
 
+static void disk_write_log(void *ctx);
+
+static void disk_begin_sync(struct process *p)
+{
+    p->is_writing = true;
+    p->syncing = p->submitted;
+    p->sync_began_ms = world.now_ms;
+    life_after(1 + life_pick(WRITE_MS_MAX) + p->host->sync_ms, p,
+               disk_write_log, p);
+}
+
 static void disk_write_log(void *ctx)
 {
     struct process *p = ctx;
@@ -201,8 +212,17 @@ static void disk_write_log(void *ctx)
         return;
     }
     p->is_writing = false;
+    p->sync_took_ms = world.now_ms - p->sync_began_ms;
     if (p->wal) {
         wal_run(p->wal);
+    }
+    if (p->synced && p->node) {
+        waker_wake(p->node->wal_waker);
+    }
+    p->synced = 0;
+    if (world.has_apps && p->node && p->submitted > p->syncing) {
+        p->synced = p->syncing;
+        disk_begin_sync(p);
     }
 }
 
@@ -210,11 +230,54 @@ REPLACES(wal_submit);
 uint64_t __wrap_wal_submit(struct wal *w, bool sync)
 {
     struct process *p = world.running;
-    if (p && sync && !p->is_writing) {
-        p->is_writing = true;
-        life_after(1 + life_pick(WRITE_MS_MAX), p, disk_write_log, p);
+    uint64_t sequence = __real_wal_submit(w, sync);
+    if (p && sync) {
+        p->submitted = sequence;
+        if (!p->is_writing) {
+            disk_begin_sync(p);
+        }
     }
-    return __real_wal_submit(w, sync);
+    return sequence;
+}
+
+/* wal_run() writes everything, but what was submitted during a sync has to wait
+ * for the next one. */
+REPLACES(wal_durable);
+uint64_t __wrap_wal_durable(struct wal *w)
+{
+    const struct process *p = world.running;
+    return p && p->synced ? p->synced : __real_wal_durable(w);
+}
+
+REPLACES(health_synced);
+void __wrap_health_synced(struct health *h, uint64_t now_ms, uint64_t took_us)
+{
+    __real_health_synced(h, now_ms,
+                         world.has_apps ? world.running->sync_took_ms * 1000
+                                        : took_us);
+}
+
+REPLACES(replica_installed);
+void __wrap_replica_installed(struct replica *r,
+                              const struct raft_snapshot_meta *meta)
+{
+    world.running->installed_ms = world.now_ms;
+    __real_replica_installed(r, meta);
+}
+
+bool disk_run_store(struct process *p)
+{
+    struct kvdb_stats stats;
+    if (p->db == NULL || p->host->hangs_until_ms > world.now_ms ||
+        p->store_busy_until_ms > world.now_ms || !kvdb_run(p->db)) {
+        return false;
+    }
+    kvdb_get_stats(p->db, &stats);
+    if (stats.commit_count != p->commit_count) {
+        p->commit_count = stats.commit_count;
+        p->store_busy_until_ms = world.now_ms + p->host->sync_ms;
+    }
+    return true;
 }
 
 static void disk_on_store_failure(void *ctx, int err, const char *text)

@@ -115,7 +115,8 @@ void faults_delete_store(struct host *h)
 bool fault_STORE_DAMAGED(struct host *h)
 {
     const struct node *n = host_node(h);
-    if (n == NULL) {
+    if (n == NULL || (world.has_apps &&
+                      (world.host_count < 3 || !operator_sees_one_cluster()))) {
         return false;
     }
     /* A member with an outdated address is not repaired (consensus/README.md).

@@ -35,6 +35,13 @@ enum {
     /* Lower seeds lack the faults from REPAIR on, so that the rare runs that
        tests name stay the same. */
     ALL_FAULTS_SEED = 30000000,
+    /* From this seed on, applications use the API, on slow disks and links. */
+    APPS_SEED = 40000000,
+    FLAGS_MAX = 8,
+    /* docs/reference/guarantees.md promises progress up to these delays. */
+    SYNC_MS_MAX = 2 * SECOND,
+    ROUND_TRIP_MS_MAX = 800,
+    FIXED_TIMING_MS_MAX = 300,
 };
 
 /* clang-format off */
@@ -102,6 +109,8 @@ struct host {
     struct process *process; /* NULL: none runs */
     uint64_t start_ms;       /* the supervisor starts the next process then */
     uint64_t hangs_until_ms; /* the disk completes no write */
+    uint64_t sync_ms;
+    uint64_t round_trip_ms[HOSTS_MAX]; /* to the hosts with lower numbers */
     /* Settings of the next start. */
     bool is_static, is_alone, forces, lacks_witness;
     uint32_t share;
@@ -127,7 +136,8 @@ struct event;
 
 struct coroutine {
     ucontext_t beginning;
-    bool has_run, is_next;
+    void (*run)(void);
+    bool has_run;
     void *registers[5]; /* of __builtin_setjmp() */
     const void *stack;
     size_t stack_bytes;
@@ -147,7 +157,7 @@ struct process {
     struct event *inbox;
     struct waker *wakers[8];
     uint32_t waker_count;
-    struct list hooks;
+    struct list hooks, turns;
     bool stops_loop;
     struct waker *signal_waker;
     int signal;
@@ -157,6 +167,13 @@ struct process {
     bool listens;
     struct wal *wal;
     bool is_writing; /* a write of the log is scheduled */
+    /* Sequence numbers of the log: the last one that needs a sync, the last one
+     * in the running sync, and in the previous sync if another had to follow.
+     */
+    uint64_t submitted, syncing, synced;
+    uint64_t sync_began_ms, sync_took_ms;
+    uint64_t commit_count, store_busy_until_ms;
+    uint64_t installed_ms; /* when it last installed a snapshot */
     struct kvdb *db;
     struct kvdb_damage damage;  /* `what` is empty if there is none */
     bool has_store_source;      /* see node_fault_handle() */
@@ -223,7 +240,9 @@ struct world {
     bool is_calm;         /* the faults have ended */
     /* So many data are gone or apart that only a command can help. */
     bool needs_operator;
-    bool has_witness, adapts_timing;
+    bool has_witness, adapts_timing, has_apps;
+    uint64_t memory_bytes;
+    char *flags[FLAGS_MAX]; /* for all nodes; NULL ends them */
     uint32_t address_count;
     uint64_t share_latency_ms, share_down_until_ms;
     bool has_lost_share; /* the witness's state was deleted or reverted */
@@ -264,11 +283,28 @@ void life_after(uint64_t delay_ms, struct process *p, void (*run)(void *ctx),
 void life_run_until(uint64_t until_ms);
 void life_run(void);
 
+/* coroutine.c */
+void coroutine_init(struct coroutine *c, void (*run)(void));
+void coroutine_resume(struct coroutine *to);
+void coroutine_yield(void);
+
+/* slowness.c */
+void slowness_begin(void);
+void slowness_end(void); /* Steady delays remain if they are tolerated. */
+uint64_t slowness_round_trip_ms(const struct host *a, const struct host *b);
+bool slowness_is_tolerated(void); /* on all disks and links */
+bool slowness_tolerates_disk(const struct host *h);
+bool slowness_tolerates_link(const struct host *a, const struct host *b);
+
+/* apps/ */
+void apps_run(void);
+void apps_disconnect(const struct process *p); /* The process has ended. */
+void apps_note_entry(const struct node *n, uint64_t index, bool has_changes);
+
 /* process.c */
 void process_supervise(void *ctx); /* starts the processes that are due */
 /* Continues the coroutine until it waits or ends. */
 void process_resume(struct process *p);
-void process_wait(void); /* returns to the simulator, until the next event */
 /* The running process ends; the next one starts after `pause_ms`. */
 _Noreturn void process_end(const char *how, uint64_t pause_ms);
 /* Kills the host's process, if there is one; the next one starts after
@@ -291,6 +327,7 @@ void disk_lose_renames(struct process *p); /* at a power failure */
  * is too short. */
 bool disk_damage_log(const struct host *h);
 void disk_use(void);
+bool disk_run_store(struct process *p); /* true: it has done a step */
 
 /* share.c */
 char *share_path(uint32_t number);
@@ -320,6 +357,7 @@ void operator_back_up(struct host *h);
 bool operator_restore(bool is_by_etcd); /* false: there is no backup */
 /* After the faults: follows the manual until all hosts are one cluster. */
 void operator_repair(void);
+bool operator_sees_one_cluster(void);
 
 /* etcdutl.c */
 /* Makes the data directory that `etcdutl snapshot restore` of etcd 3.5 would.
@@ -371,6 +409,8 @@ void aside_check(void);            /* when all hosts are one cluster again */
 
 /* progress.c */
 bool progress_is_healthy(const struct host *h);
+bool progress_is_linked(const struct host *a, const struct host *b);
+bool progress_has_majority(const struct host *h, uint32_t failed);
 /* The healthy voters that agree with the node of `of` on the configuration, and
  * have links to each other; that node is the first. `failed` has a bit for each
  * host that does not count. */

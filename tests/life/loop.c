@@ -48,14 +48,13 @@ void __wrap_loop_run(struct loop *l)
                 struct pass_hook *h = container_of(it, struct pass_hook, link);
                 h->run(h);
             }
-            has_work |= p->db && p->host->hangs_until_ms <= world.now_ms &&
-                        kvdb_run(p->db);
+            has_work |= disk_run_store(p);
         } while (has_work && !p->stops_loop);
         if (p->stops_loop) {
             p->stops_loop = false;
             return;
         }
-        process_wait();
+        coroutine_yield();
         p->inbox->run(p->inbox->ctx);
     }
 }
@@ -86,6 +85,12 @@ uint64_t __wrap_loop_clock_ms(const struct loop *l)
 
 REPLACES(loop_now_ns);
 uint64_t __wrap_loop_now_ns(const struct loop *l)
+{
+    return world.now_ms * 1000000;
+}
+
+REPLACES(loop_pass_ns);
+uint64_t __wrap_loop_pass_ns(struct loop *l)
 {
     return world.now_ms * 1000000;
 }
@@ -214,6 +219,38 @@ void __wrap_loop_offload_bulk(struct loop *l, void (*work)(void *ctx),
     __wrap_loop_offload(l, work, done, ctx);
 }
 
+REPLACES(loop_offload_heavy);
+void __wrap_loop_offload_heavy(struct loop *l, void (*work)(void *ctx),
+                               void (*done)(void *ctx), void *ctx)
+{
+    __wrap_loop_offload(l, work, done, ctx);
+}
+
+/* ---- turns of requests ---- */
+
+REPLACES(loop_count_request);
+void __wrap_loop_count_request(struct loop *l, size_t bytes)
+{
+}
+
+static void loop_give_turn(void *ctx)
+{
+    struct list *turns = ctx;
+    if (!list_empty(turns)) {
+        struct loop_turn *t = container_of(turns->next, struct loop_turn, link);
+        list_remove(&t->link);
+        t->take(t);
+    }
+}
+
+REPLACES(loop_await_turn);
+void __wrap_loop_await_turn(struct loop *l, struct loop_turn *t,
+                            uint64_t client)
+{
+    list_append(&l->process->turns, &t->link);
+    life_after(0, l->process, loop_give_turn, &l->process->turns);
+}
+
 /* ---- ports ---- */
 
 REPLACES(node_listen);
@@ -244,21 +281,6 @@ REPLACES(listener_text);
 const char *__wrap_listener_text(const struct listener *li)
 {
     return "";
-}
-
-REPLACES(grpc_server_new);
-struct grpc_server *__wrap_grpc_server_new(struct loop *l,
-                                           const struct grpc_server_config *c)
-{
-    return NULL;
-}
-
-REPLACES(grpc_server_stop);
-void __wrap_grpc_server_stop(struct grpc_server *s, enum grpc_code code,
-                             const char *text, void (*done)(void *ctx),
-                             void *ctx)
-{
-    life_after(1, world.running, done, ctx);
 }
 
 REPLACES(admin_tick);

@@ -4,6 +4,7 @@
  *   life --runs N [--from S]    seeds S to S+N-1 (default of S: 1), and then
  * the pairs of faults that no run has had
  *   --jobs J                    number of parallel runs
+ *   --hosts N, --faults A,B     these instead of what each seed draws
  *   --until-failure             stop after the first failed run
  *   --bug NAME                  an injected bug (in the program life.bug only)
  * The exit status is 1 if a run failed.
@@ -37,6 +38,13 @@ struct options {
  * met. */
 static _Atomic uint32_t *met;
 static char *base_dir;
+static const char *const names[] = {
+#define FAULT_NAME(name) #name,
+    FAULTS(FAULT_NAME)
+#undef FAULT_NAME
+};
+
+void __gcov_dump(void) __attribute__((weak)); /* only in life.cover */
 
 static char *main_dir_of(uint64_t seed)
 {
@@ -60,16 +68,14 @@ static _Noreturn void main_run(const struct options *o, uint64_t seed)
                world.history_count, world.write_count);
     }
     fflush(stdout);
+    if (__gcov_dump) {
+        __gcov_dump();
+    }
     _exit(0);
 }
 
 static void main_print_unmet(void)
 {
-    static const char *const names[] = {
-#define FAULT_NAME(name) #name,
-        FAULTS(FAULT_NAME)
-#undef FAULT_NAME
-    };
     uint32_t count = 0;
     for (uint32_t a = 0; a < FAULT_KINDS; a++) {
         bool is_first = true;
@@ -126,12 +132,26 @@ static int main_run_all(const struct options *o)
         failed += status != 0;
         ended++;
     }
-    if (!o->is_single && !o->until_failure) {
+    if (!o->is_single && !o->until_failure && o->first < APPS_SEED) {
         main_print_unmet();
     }
     printf("life: %" PRIu64 " passed, %" PRIu64 " failed\n", ended - failed,
            failed);
     return failed != 0;
+}
+
+static bool main_parse_faults(char *list)
+{
+    for (const char *name; (name = strsep(&list, ",")) != NULL;) {
+        uint32_t kind = 0;
+        while (strcmp(names[kind], name) != 0) {
+            if (++kind == FAULT_KINDS) {
+                return false;
+            }
+        }
+        world.kinds |= 1u << kind;
+    }
+    return true;
 }
 
 static bool main_parse(int argc, char **argv, struct options *o)
@@ -142,18 +162,23 @@ static bool main_parse(int argc, char **argv, struct options *o)
         {"from", required_argument, NULL, 'f'},
         {"jobs", required_argument, NULL, 'j'},
         {"bug", required_argument, NULL, 'b'},
+        {"hosts", required_argument, NULL, 'H'},
+        {"faults", required_argument, NULL, 'F'},
         {"until-failure", no_argument, NULL, 'u'},
         {"verbose", no_argument, NULL, 'v'},
         {0}};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         uint64_t number = optarg ? strtoull(optarg, NULL, 10) : 0;
-        if (c == '?' || (c == 'b' && !bug_set(optarg))) {
+        if (c == '?' || (c == 'b' && !bug_set(optarg)) ||
+            (c == 'F' && !main_parse_faults(optarg)) ||
+            (c == 'H' && number > HOSTS_MAX)) {
             return false;
         }
         o->is_single |= c == 's';
         o->first = c == 's' || c == 'f' ? number : o->first;
         o->runs = c == 's' ? 1 : c == 'r' ? number : o->runs;
         o->jobs = c == 'j' ? number : o->jobs;
+        world.host_count = c == 'H' ? (uint32_t)number : world.host_count;
         o->until_failure |= c == 'u';
         world.verbose |= c == 'v';
     }
@@ -167,12 +192,14 @@ int main(int argc, char **argv)
     if (!main_parse(argc, argv, &o)) {
         fprintf(stderr,
                 "usage: life --seed N [--verbose] | --runs N [--from S] "
-                "[--jobs J] [--until-failure] [--bug NAME]\n");
+                "[--jobs J] [--hosts N] [--faults A,B] [--until-failure] "
+                "[--bug NAME]\n");
         return 2;
     }
     /* LMDB allocates 2 MiB of zeroed memory for each file. With mmap() the
      * kernel provides only the pages that are touched. */
-    mallopt(M_MMAP_THRESHOLD, 128 << 10);
+    mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    mallopt(M_TRIM_THRESHOLD, 1 << 30);
     net_files_raise(); /* processes that end leave their files open */
     environ[0] = NULL; /* ETCD_* variables would be flags of each node */
     met = mmap(NULL, FAULT_KINDS * sizeof *met, PROT_READ | PROT_WRITE,

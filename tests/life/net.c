@@ -37,7 +37,8 @@ uint64_t net_delay_ms(const struct host *from, const struct host *to)
 {
     static uint64_t last_ms[HOSTS_MAX][HOSTS_MAX];
     uint64_t *last = &last_ms[from->number][to->number];
-    uint64_t due_ms = world.now_ms + 1 + life_pick(DELAY_MS_MAX);
+    uint64_t due_ms = world.now_ms + 1 + life_pick(DELAY_MS_MAX) +
+                      slowness_round_trip_ms(from, to) / 2;
     *last = due_ms > *last ? due_ms : *last;
     return *last - world.now_ms;
 }

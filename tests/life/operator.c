@@ -222,25 +222,34 @@ static bool operator_follows(const struct host *h, const struct node *leader)
            replica_term(n->replica) == replica_term(leader->replica);
 }
 
-static bool operator_is_content(void)
+bool operator_sees_one_cluster(void)
 {
     const struct host *h = operator_find_leader();
     const struct node *leader = h ? host_node(h) : NULL;
+    bool is_one = leader && leader->members.count == world.host_count &&
+                  world.has_witness == (leader->members.witness != 0);
+    for (uint32_t i = 0; is_one && i < world.host_count; i++) {
+        const struct node *n = host_node(&world.hosts[i]);
+        is_one = operator_follows(&world.hosts[i], leader) &&
+                 strcmp(members_find(&leader->members, n->id)->name,
+                        world.hosts[i].name) == 0 &&
+                 n->state.phase == LIFECYCLE_NORMAL &&
+                 !replica_is_learner(n->replica);
+    }
+    return is_one;
+}
+
+static bool operator_is_content(void)
+{
+    const struct node *leader =
+        operator_sees_one_cluster() ? host_node(operator_find_leader()) : NULL;
     const struct known_history *l = leader ? checks_history(leader) : NULL;
     /* After a restart, the stores may agree before they are up to date. */
     bool is_content = l && l->acknowledged_ms + 2 * LOOK_MS > world.now_ms &&
-                      l->acknowledged_ms > world.fault_ms &&
-                      leader->members.count == world.host_count &&
-                      world.has_witness == (leader->members.witness != 0);
+                      l->acknowledged_ms > world.fault_ms;
     for (uint32_t i = 0; is_content && i < world.host_count; i++) {
-        const struct node *n = host_node(&world.hosts[i]);
-        is_content =
-            operator_follows(&world.hosts[i], leader) &&
-            strcmp(members_find(&leader->members, n->id)->name,
-                   world.hosts[i].name) == 0 &&
-            n->state.phase == LIFECYCLE_NORMAL &&
-            !replica_is_learner(n->replica) &&
-            mvcc_revision(n->store.mvcc) == mvcc_revision(leader->store.mvcc);
+        is_content = mvcc_revision(host_node(&world.hosts[i])->store.mvcc) ==
+                     mvcc_revision(leader->store.mvcc);
     }
     return is_content;
 }

@@ -4,88 +4,37 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
-#ifdef __SANITIZE_ADDRESS__
-#include <sanitizer/common_interface_defs.h>
-#endif
 
-#include "base/heap.h"
 #include "base/log.h"
-#include "base/machine.h"
 #include "life.h"
 #include "server/internal.h"
 #include "server/member/resources.h"
 #include "server/process/restart.h"
 #include "server/repair/repair.h"
 #include "server/server.h"
-#include "server/store/look_ahead.h"
 #include "server/store/store.h"
 
 enum {
-    STACK_BYTES = 1 << 20,
     ARGUMENTS_MAX = 24,
     SUPERVISOR_MS = 100,
     RESTART_MS = 2 * SECOND, /* after a process has ended by itself */
     EPOCH_S = 1800000000,    /* Unix time at the beginning of a run */
 };
 
-/* ---- coroutines ---- */
-
-static struct coroutine simulator = {.has_run = true};
-
-static __attribute__((noinline, no_sanitize_address)) void
-process_jump(struct coroutine *to)
-{
-    if (to->has_run) {
-        __builtin_longjmp(to->registers, 1);
-    }
-    to->has_run = true;
-    setcontext(&to->beginning);
-}
-
-/* AddressSanitizer must know which stack is in use. */
-static void process_note_arrival(void)
-{
-#ifdef __SANITIZE_ADDRESS__
-    bool is_process = world.running && !simulator.is_next;
-    __sanitizer_finish_switch_fiber(NULL, is_process ? &simulator.stack : NULL,
-                                    is_process ? &simulator.stack_bytes : NULL);
-#endif
-}
-
-/* swapcontext() would make a system call for each event. */
-static __attribute__((noinline, no_sanitize_address)) void
-process_switch(struct coroutine *from, struct coroutine *to)
-{
-    if (__builtin_setjmp(from->registers) == 0) {
-#ifdef __SANITIZE_ADDRESS__
-        void *fake_stack;
-        simulator.is_next = to == &simulator;
-        __sanitizer_start_switch_fiber(&fake_stack, to->stack, to->stack_bytes);
-#endif
-        process_jump(to);
-    }
-    process_note_arrival();
-}
-
 void process_resume(struct process *p)
 {
     world.running = p;
-    process_switch(&simulator, &p->coroutine);
+    coroutine_resume(&p->coroutine);
     world.running = NULL;
-}
-
-void process_wait(void)
-{
-    process_switch(&world.running->coroutine, &simulator);
 }
 
 static void process_abandon(struct process *p, uint64_t pause_ms)
 {
     p->is_alive = false;
+    apps_disconnect(p);
     p->host->process = NULL;
     p->host->start_ms = world.now_ms + pause_ms;
 }
@@ -94,7 +43,7 @@ void process_end(const char *how, uint64_t pause_ms)
 {
     life_trace("%s %s", world.running->host->name, how);
     process_abandon(world.running, pause_ms);
-    process_wait();
+    coroutine_yield();
     abort();
 }
 
@@ -153,7 +102,6 @@ static void process_main(void)
 {
     struct process *p = world.running;
     struct host *h = p->host;
-    process_note_arrival();
     char *argv[ARGUMENTS_MAX] = {
         mem_strdup("cofre"),
         mem_printf("--name=%s", h->name),
@@ -169,6 +117,9 @@ static void process_main(void)
         mem_strdup("--webhook-targets=none"),
     };
     int argc = 12, status = 1;
+    for (char **flag = world.flags; *flag; flag++) {
+        argv[argc++] = mem_strdup(*flag);
+    }
     if (!world.adapts_timing) {
         argv[argc++] = mem_strdup("--election-timeout=1000");
     }
@@ -192,15 +143,9 @@ static void process_start(struct host *h)
         .share = h->share,
     };
     list_init(&p->hooks);
-    struct coroutine *c = &p->coroutine;
-    void *stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+    list_init(&p->turns);
     h->process = p;
-    c->stack = stack;
-    c->stack_bytes = STACK_BYTES;
-    getcontext(&c->beginning);
-    c->beginning.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_BYTES};
-    makecontext(&c->beginning, process_main, 0);
+    coroutine_init(&p->coroutine, process_main);
     life_trace("%s starts", h->name);
     process_resume(p);
 }
@@ -356,31 +301,6 @@ const struct kvdb_damage *__wrap_kvdb_damage(void)
     return world.running && world.running->damage.what[0]
                ? &world.running->damage
                : NULL;
-}
-
-/* With the node's settings of malloc() each start would clear megabytes. */
-REPLACES(heap_keep_freed);
-bool __wrap_heap_keep_freed(void)
-{
-    return true;
-}
-
-/* A run must not depend on the machine. */
-REPLACES(machine_memory_bytes);
-uint64_t __wrap_machine_memory_bytes(void)
-{
-    return UINT64_C(8) << 30;
-}
-
-/* These would measure the simulator's own memory and page faults. */
-REPLACES(node_trim_memory);
-void __wrap_node_trim_memory(struct node *n)
-{
-}
-
-REPLACES(node_look_ahead_tick);
-void __wrap_node_look_ahead_tick(struct node *n)
-{
 }
 
 /* ---- the log ---- */

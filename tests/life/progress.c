@@ -27,7 +27,12 @@ bool progress_is_healthy(const struct host *h)
 {
     const struct node *n = host_node(h);
     return n && n->removal == NULL && h->process->signal == 0 &&
-           h->hangs_until_ms <= world.now_ms;
+           h->hangs_until_ms <= world.now_ms && slowness_tolerates_disk(h);
+}
+
+bool progress_is_linked(const struct host *a, const struct host *b)
+{
+    return net_is_up(a, b) && slowness_tolerates_link(a, b);
 }
 
 /* Members of two branches do not form a majority together. */
@@ -85,7 +90,8 @@ uint32_t progress_find_voters(const struct host *of, uint32_t failed,
             raft_conf(replica_raft(other->replica))->voter_count ==
                 conf->voter_count;
         for (uint32_t k = 0; counts && k < count; k++) {
-            counts = other->id != ret[k]->id && net_is_up(h, hosts[k]) &&
+            counts = other->id != ret[k]->id &&
+                     progress_is_linked(h, hosts[k]) &&
                      progress_knows_address(h, hosts[k]) &&
                      progress_knows_address(hosts[k], h) &&
                      progress_share_branch(other, ret[k]);
@@ -153,7 +159,7 @@ static bool progress_witness_helps(const struct host *h, struct node **voters,
            (is_single && answer == RAFT_WITNESS_MISSING);
 }
 
-static bool progress_has_majority(const struct host *h, uint32_t failed)
+bool progress_has_majority(const struct host *h, uint32_t failed)
 {
     struct node *voters[HOSTS_MAX];
     const struct node *n = host_node(h);

@@ -10,13 +10,17 @@
 #include "server/start/boot.h"
 #include "server/start/form.h"
 
-enum { CALL_TIMEOUT_MS = 10 * SECOND };
+enum {
+    CALL_TIMEOUT_MS = 10 * SECOND,
+    HANDSHAKES = 2, /* round trips of TCP and TLS */
+};
 
 struct peer_exchange {
     struct identity from;
     char *method, *path;
     struct buf body;
     bool is_over;
+    uint64_t timeout_ms;
     int err, status;
     char cluster_id[24];
     peer_fetch_done *done;
@@ -53,7 +57,7 @@ static struct peer_exchange *net_new_exchange(uint64_t timeout_ms,
                                 .body = BUF_INIT(64 << 20),
                                 .done = done,
                                 .ctx = ctx};
-    life_after(timeout_ms, world.running, net_on_timeout, x);
+    x->timeout_ms = timeout_ms;
     return x;
 }
 
@@ -62,11 +66,17 @@ static void net_send_request(struct peer_exchange *x, struct host *to,
                              void (*arrived)(void *ctx), void *ctx)
 {
     struct host *self = world.running->host;
-    if (to && !net_is_up(self, to)) {
+    uint64_t round_trip_ms = to ? slowness_round_trip_ms(self, to) : 0;
+    bool is_lost =
+        to && (!net_is_up(self, to) || round_trip_ms >= x->timeout_ms);
+    uint64_t handshakes_ms = is_lost ? 0 : HANDSHAKES * round_trip_ms;
+    life_after(handshakes_ms + x->timeout_ms, world.running, net_on_timeout, x);
+    if (is_lost) {
         return;
     }
     if (net_listener_of(to)) {
-        life_after(net_delay_ms(self, to), to->process, arrived, ctx);
+        life_after(handshakes_ms + net_delay_ms(self, to), to->process, arrived,
+                   ctx);
     } else {
         x->err = ERR_REFUSED;
         life_after(1, world.running, net_on_answer, x);

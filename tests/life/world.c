@@ -133,6 +133,14 @@ static void life_draw_kinds(void)
     for (uint32_t kind = 0; kind < life_kind_count(); kind++) {
         world.kinds |= (uint32_t)life_chance(percent) << kind;
     }
+    /* The ledger has one history, so no fault may lose acknowledged writes. */
+    if (world.has_apps) {
+        world.kinds &= 1u << FAULT_CRASH | 1u << FAULT_CRASH_AT_SYNC |
+                       1u << FAULT_SIGNAL | 1u << FAULT_CUT |
+                       1u << FAULT_DISK_HANGS | 1u << FAULT_STORE_DAMAGED |
+                       1u << FAULT_REMOVE | 1u << FAULT_SHARE_DOWN |
+                       1u << FAULT_SHARE_SMB;
+    }
 }
 
 void life_run(void)
@@ -140,11 +148,17 @@ void life_run(void)
     static const uint32_t counts[] = {1, 2, 2, 2, 2, 3, 3, 3, 4, 5};
     world.rng.state = table_hash_u64(1, world.seed);
     world.now_ms = SECOND;
-    world.host_count = counts[life_pick(sizeof counts / sizeof *counts)];
+    if (world.host_count == 0) {
+        world.host_count = counts[life_pick(sizeof counts / sizeof *counts)];
+    }
     world.has_witness = world.host_count % 2 == 0;
-    world.adapts_timing = life_chance(10);
+    world.has_apps = world.seed >= APPS_SEED;
+    world.adapts_timing = life_chance(world.has_apps ? 80 : 10);
+    world.memory_bytes = UINT64_C(8) << 30;
     world.share_latency_ms = 5;
-    life_draw_kinds();
+    if (world.kinds == 0) {
+        life_draw_kinds();
+    }
     disk_use();
     for (uint32_t i = 0; i < world.host_count; i++) {
         world.hosts[i] = (struct host){
@@ -156,6 +170,10 @@ void life_run(void)
         net_give_address(&world.hosts[i]);
     }
     faults_begin();
+    if (world.has_apps) {
+        apps_run();
+        return;
+    }
     process_supervise(NULL);
     clients_begin();
     locks_begin();
