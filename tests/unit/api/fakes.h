@@ -482,7 +482,7 @@ static inline int world_new(void **state)
         .election_timeout_ms = 1000,
         .request_timeout_ms = 7000,
         .strict_reconfig = true,
-        .callbacks = {fake_keepalive, NULL, fake_promote, fake_connected,
+        .callbacks = {fake_keepalive, NULL, NULL, fake_promote, fake_connected,
                       .next_request_id = fake_id,
                       .cluster_version = fake_version, fake_downgrade},
     };
