@@ -113,16 +113,27 @@ int cofre_login(struct cofre *c)
 
 enum { STREAM_LOGINS_MAX = 5 };
 
+/* Servers report some of these with the code Unknown. */
+static bool login_may_succeed_later(const struct cofre_result *r)
+{
+    return r->code == COFRE_UNAVAILABLE || r->code == COFRE_DEADLINE_EXCEEDED ||
+           strcmp(r->text, PROTO_TOO_MANY_REQUESTS_TEXT) == 0 ||
+           strcmp(r->text, "context deadline exceeded") == 0 ||
+           strcmp(r->text, "raft proposal dropped") == 0;
+}
+
+/* A login has a deadline, but its stream must outlast an outage. */
 static void login_on_stream_done(void *ctx, const struct cofre_result *r)
 {
     struct client_login *l = ctx;
     l->task = NULL;
-    l->on_done(l->ctx, r->code, r->text);
+    bool is_transient = login_may_succeed_later(r);
+    l->login_count += !is_transient;
+    l->on_done(l->ctx, is_transient ? COFRE_UNAVAILABLE : r->code, r->text);
 }
 
 void client_login_start(struct client_login *l)
 {
-    l->login_count++;
     l->task = cofre_login_async(l->client, login_on_stream_done, l);
 }
 

@@ -15,6 +15,7 @@ static atomic_int stale_puts;   /* number of puts still to reject */
 static atomic_bool accepts;     /* false: no token is good enough */
 static atomic_bool ends_stream; /* a watch is refused by the stream's status */
 static atomic_int streams_seen;
+static atomic_int late_logins; /* number of logins still to time out */
 
 static bool has_token(struct grpc_call *c)
 {
@@ -28,6 +29,12 @@ static void on_login(struct grpc_call *c, struct slice message)
 {
     Pb__AuthenticateResponse answer;
     char token[32];
+    int late = atomic_fetch_sub(&late_logins, 1);
+    if (late > 0) {
+        grpc_finish(c, late % 2 ? GRPC_DEADLINE_EXCEEDED : GRPC_UNKNOWN,
+                    "context deadline exceeded");
+        return;
+    }
     pb__authenticate_response__init(&answer);
     snprintf(token, sizeof token, "t%d", atomic_load(&serial));
     answer.token = token;
@@ -181,13 +188,14 @@ static void on_news(void *ctx, const struct cofre_watch_news *n)
     }
 }
 
-static void watch_through_restarts(bool by_status)
+static void watch_through_restarts(bool by_status, int late_count)
 {
     struct seen seen = {.client = open_client("ann")};
     struct cofre_watch_options options = {.start_revision = FIRST_REVISION};
     struct cofre_watcher *w = cofre_watcher_new(seen.client, on_news, &seen);
     atomic_store(&ends_stream, by_status);
     assert_int_equal(cofre_watch_add(w, COFRE_STR("k"), &options), COFRE_OK);
+    atomic_store(&late_logins, late_count);
     assert_int_equal(cofre_run(seen.client), COFRE_OK);
     assert_int_equal(seen.count, EVENT_COUNT);
     assert_false(seen.is_canceled);
@@ -197,8 +205,13 @@ static void watch_through_restarts(bool by_status)
 
 static void test_watch_logs_in_again(void **state)
 {
-    watch_through_restarts(false);
-    watch_through_restarts(true);
+    watch_through_restarts(false, 0);
+    watch_through_restarts(true, 0);
+}
+
+static void test_watch_outlasts_logins_that_time_out(void **state)
+{
+    watch_through_restarts(false, 6);
 }
 
 /* A new token that is refused, too, is the end, and the caller learns why. */
@@ -268,6 +281,7 @@ int main(void)
         cmocka_unit_test(test_watch_gives_up),
         cmocka_unit_test(test_keeper_logs_in_again),
         cmocka_unit_test(test_stream_logs_in_again),
+        cmocka_unit_test(test_watch_outlasts_logins_that_time_out),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }
