@@ -17,6 +17,7 @@
 
 #include "base/mem.h"
 #include "client.h"
+#include "proto/rpc.pb-c.h"
 
 enum {
     TALKERS = 12,
@@ -307,10 +308,13 @@ static void *watcher(void *ctx)
 {
     struct client *k = ctx;
     struct cofre_watcher *w = cofre_watcher_new(k->c, on_news, k);
-    cofre_watch_add(w, COFRE_STR("w/"),
-                    &(struct cofre_watch_options){
-                        .prefix = true, .start_revision = k->events.first});
+    const struct cofre_watch_options options = {
+        .prefix = true, .start_revision = k->events.first};
     const uint64_t until_us = end_us + (uint64_t)CALM_S * 1000000;
+    while (now_us() < until_us &&
+           cofre_watch_add(w, COFRE_STR("w/"), &options) != COFRE_OK) {
+        nap(100); /* The first login has failed. */
+    }
     const struct events *e = &k->events;
     while (now_us() < until_us &&
            !(e->count && e->items[e->count - 1].key == LAST)) {
@@ -324,6 +328,36 @@ static void *watcher(void *ctx)
                cofre_endpoint(k->c, 0), k->seen, cofre_error_text(k->c));
     }
     cofre_watcher_free(w);
+    return NULL;
+}
+
+static bool on_bare_response(void *ctx, const ProtobufCMessage *m)
+{
+    const Pb__WatchResponse *r = (const void *)m;
+    if (r->canceled && !r->created && !r->compact_revision) {
+        printf("the proxy canceled a running watch: %s\n", r->cancel_reason);
+        exit(1);
+    }
+    return !r->canceled && !is_over();
+}
+
+/* The library resumes a watch that is canceled because of its token, but etcd's
+ * client gives it up. So this watcher reads the stream itself. */
+static void *bare_watcher(void *ctx)
+{
+    struct client *k = ctx;
+    Pb__WatchCreateRequest create = PB__WATCH_CREATE_REQUEST__INIT;
+    Pb__WatchRequest ask = PB__WATCH_REQUEST__INIT;
+    create.key = (ProtobufCBinaryData){2, (uint8_t *)"w/"};
+    create.range_end = (ProtobufCBinaryData){2, (uint8_t *)"w0"};
+    ask.request_union_case = PB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    ask.create_request = &create;
+    while (!is_over()) {
+        read_key(k, 0, CALL_READ); /* replaces an outdated token */
+        cofre_stream(k->c, "/etcdserverpb.Watch/Watch", &ask.base, false, false,
+                     &pb__watch_response__descriptor, on_bare_response, NULL);
+        nap(100);
+    }
     return NULL;
 }
 
@@ -406,6 +440,7 @@ int main(int argc, char **argv)
     connect_to(&last, endpoints, "root");
     target_begin(&last, argv[5]);
     begin_watchers();
+    begin(100, proxy, 0, bare_watcher);
     static void *(*const roles[TALKERS])(void *ctx) = {
         client, locker, lessee, client,    client,     client,
         locker, locker, lessee, compactor, url_writer, url_locker};

@@ -2,13 +2,14 @@
 # Injects random failures into clusters while clients use them.
 #   weather.sh MINUTES SEED [GROUP]
 # The group "cofre" has three members, then two with a witness in a folder and in S3 (only those:
-# "pairs"). "mixed" has three cofre and two etcd members ("etcd"), then a rolling upgrade
-# ("upgrade"). By default, both groups run at the same time.
+# "pairs"). "mixed" has one and then three cofre members with two of etcd ("etcd"), then a rolling
+# upgrade ("upgrade"). By default, both groups run at the same time.
 # RELEASED is the commit to upgrade from, or a directory with its programs.
 set -euo pipefail
 
 here=$(cd "${0%/*}" && pwd)
 RANDOM=$2
+[ "${3:-}" != mixed ] || RANDOM=$(($2 + 10000)) # the groups draw different failures
 slowness=$2 # selects the next failure of stay_slow
 NET=10.97.46
 : "${RELEASED:=f7dcb53}"
@@ -26,6 +27,7 @@ pids=() kinds=() state=new
 witness=    # folder or s3; empty: none
 auth=       # the token type, simple or jwt; empty: no authentication
 tokens=()   # by the member that has issued them
+due=0       # when the current cluster should have ended, in SECONDS
 failures=0  # in the current cluster
 S3_HOST=101 # the last number of the S3 server's address
 TARGET_HOST=102 # and of the webhook's target
@@ -346,6 +348,13 @@ check_expiry() { # NUMBER...
     done
 }
 
+# Adds 40 MB to the log but nothing to the store, by deleting a long key that does not exist.
+fill_log() { # NUMBER
+    echo "{\"key\":\"$(printf 'w/%01000000d' 0 | base64 -w0)\"}" >"$work/long"
+    wait_for 30 in_ns hub curl -sSf -m 10 -H "Authorization: ${tokens[$1]}" -d "@$work/long" \
+        "http://$NET.$1:2379/v3/kv/deleterange?n=[1-40]"
+}
+
 stay_slow() { # NUMBER
     local i=$1 other=$(($1 % ${#pids[@]} + 1)) choices=2
     # An etcd leader keeps its role with a hung disk.
@@ -364,6 +373,11 @@ stay_slow() { # NUMBER
     2)
         say "the disk of member $i hangs until a lease has expired"
         echo 600000 >"$work/delay.$i"
+        # With only etcd followers, a leader stays until it can no longer apply entries.
+        if [[ ${kinds[*]} == 'cofre etcd etcd' && $failures == 0 ]]; then
+            fill_log $other || wrong "member $other accepts no writes"
+            wait_for 30 abandon_key $other || wrong "member $other grants no lease"
+        fi
         check_expiry $other
         ;;
     esac
@@ -544,6 +558,19 @@ happen() {
     recover
 }
 
+# Short runs would rarely draw these failures.
+happen_first() {
+    [ -z "$witness" ] || wait_for 60 pair_is_complete || wrong "the witness does not become available"
+    [[ ${kinds[*]} != *etcd* ]] || wait_for 30 make_leader 1 || wrong "member 1 does not become the leader"
+    stay_slow "$(leader)"
+    recover
+    if [ "$auth" = simple ]; then
+        say "all members restart and forget their tokens"
+        restart TERM "${!pids[@]}"
+        recover
+    fi
+}
+
 happen_until() { # SECONDS
     while [ $SECONDS -lt "$1" ]; do
         happen
@@ -621,6 +648,10 @@ cluster() { # SECONDS KIND...
     ip netns exec "$TAG-hub" "$BUILD/cofre" grpc-proxy start --listen-addr "$PROXY" \
         --advertise-client-url "$PROXY" --endpoints "${endpoints#,}" >"$work/log.proxy" 2>&1 &
     local proxy=$!
+    # The start and about 12 seconds of final checks count toward the cluster's time.
+    due=$((due + length))
+    length=$((due - SECONDS - 12))
+    ((length >= 15)) || length=15
     in_ns hub "$BUILD/weather/clients" "${endpoints#,}" "$PROXY" "$length" "$RANDOM" \
         "$NET.$TARGET_HOST" ${mixed:+mixed} >"$work/clients" 2>&1 &
     local clients=$!
@@ -631,10 +662,7 @@ cluster() { # SECONDS KIND...
             ((i == $#)) || happen_until $((until - (length - 5) * ($# - 1 - i) / ($# - 1) - 3))
         done
     else
-        [ -z "$witness" ] || wait_for 60 pair_is_complete || wrong "the witness does not become available"
-        [ -z "$mixed" ] || wait_for 30 make_leader 1 || wrong "member 1 does not become the leader"
-        stay_slow "$(leader)"
-        recover
+        (($# > 3)) || happen_first
         happen_until $until
     fi
     judge "$name: what clients saw during $failures failures fits one history" wait $clients
@@ -676,10 +704,10 @@ storage_start
 in_ns hub ip addr add "$NET.$TARGET_HOST/24" dev br0
 links_start
 echo "$TAG" >"$work/jwt.key"
-# Seconds of each minute. The rest is for starting and checking the clusters.
+# Seconds of each minute.
 case $3 in
-cofre) plain=19 pairs=10 ;;
-mixed) etcd=28 upgrade=14 ;;
+cofre) plain=26 pairs=16 ;;
+mixed) etcd=42 upgrade=16 ;;
 pairs) pairs=30 ;;
 etcd | upgrade) declare "$3=60" ;;
 *) echo "weather: unknown group $3" >&2 && exit 2 ;;
@@ -694,7 +722,8 @@ fi
 if [ -n "${etcd:-}" ]; then
     if [ -n "$ETCD" ]; then
         slowness=$(($2 + 1)) # with seed 1, the leader's disk hangs
-        auth=simple cluster $(($1 * etcd)) cofre cofre etcd cofre etcd
+        auth=simple cluster $(($1 * etcd * 2 / 5)) cofre etcd etcd
+        auth=simple cluster $(($1 * etcd * 3 / 5)) cofre cofre etcd cofre etcd
     else
         echo "weather: no etcd here to take part"
     fi
