@@ -604,6 +604,7 @@ defragment_in_peace() {
     unset ETCDCTL_USER
     for i in "${!pids[@]}"; do wait_for 30 healthy "$i" || return 1; done
     for i in "${!pids[@]}"; do
+        [ "${kinds[i]}" = cofre ] || continue
         for round in {1..15}; do
             ask "$i" defrag >/dev/null 2>&1 || return 1
             [ $((round % 3)) = 0 ] || ask "$i" defrag >/dev/null 2>&1
