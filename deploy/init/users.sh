@@ -1,20 +1,30 @@
 #!/bin/sh
 # Creates the root user with the password in ETCDCTL_PASSWORD and enables authentication. Installed
 # in the image as cofre-users. Running it again changes nothing.
-# With --check, it waits for the nodes to enable authentication, and only checks the password.
-# Otherwise, they would never apply their file of users.
+#   cofre-users [--check [SECONDS]]
+# With --check, it waits for the nodes to enable authentication, because they would otherwise never
+# apply their file of users. They do that only once: if root has existed for SECONDS (default: 60)
+# without authentication, an operator has disabled it, and this script enables it again.
 set -eu
 : "${ETCDCTL_PASSWORD:?must be set to the root password}"
 export ETCDCTL_USER=root
-wait_s=300
+mode=${1:-} nodes_wait_s=${2:-60} wait_s=300
 
 refuse() {
     echo "cofre-users: $*" >&2
     exit 1
 }
 
+is_left_to_nodes() {
+    [ "$mode" = --check ] || return 1
+    case $status in *"Status: true"*) return 1 ;; esac
+    cofrectl user get root >/dev/null 2>&1 || return 0
+    : "${root_seen_s:=$(date +%s)}"
+    [ "$(date +%s)" -lt $((root_seen_s + nodes_wait_s)) ]
+}
+
 ends_s=$(($(date +%s) + wait_s))
-until status=$(cofrectl auth status 2>&1) && { [ "${1:-}" != --check ] || [ -z "${status##*Status: true*}" ]; }; do
+until status=$(cofrectl auth status 2>&1) && ! is_left_to_nodes; do
     case $status in
     *"invalid user ID or password"*)
         refuse "authentication is enabled, and the root password is wrong"

@@ -81,3 +81,11 @@ teardown() {
     has "$(on cofre-open-0 cofrectl auth status)" "Status: true"
     on cofre-open-0 cofrectl user get app
 }
+
+@test "an upgrade enables authentication again, and keeps later changes to the users" {
+    on cofre-open-0 cofrectl user delete app
+    on cofre-open-0 cofrectl auth disable
+    upgrade cofre-open --reuse-values
+    has "$(on cofre-open-0 cofrectl auth status)" "Status: true"
+    is root "$(on cofre-open-0 cofrectl user list)"
+}

@@ -172,17 +172,20 @@ run_container() { # SETTING...
     wait_for 30 node_healthy 1
 }
 
-@test "cofre-users --check enables nothing, and reports a wrong password" {
+@test "cofre-users --check waits for the nodes, reports a wrong password, and undoes auth disable" {
     cluster_init 1
     cluster_start
     check() { # SECONDS PASSWORD
         PATH=${COFRECTL%/*}:$PATH ETCDCTL_ENDPOINTS=$(node_url 1) ETCDCTL_PASSWORD=$2 \
-            timeout "$1" sh "$ROOT/deploy/init/users.sh" --check
+            timeout "$1" sh "$ROOT/deploy/init/users.sh" --check 1
     }
-    run -124 check 2 pw
+    run -124 check 4 pw
     ctl user add root:pw
     ctl auth enable
     check 300 pw
     run -1 check 300 wrong
     has "$output" "password is wrong"
+    ctl --user root:pw auth disable
+    check 30 pw
+    has "$(ctl --user root:pw auth status)" "Status: true"
 }
