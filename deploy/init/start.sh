@@ -88,7 +88,8 @@ esac
 rm -f "$data/left" "$data/leaving"
 check_settings
 [ -e "$data/member" ] || check_count
-if [ -e "$data/restored" ]; then
+# A rollback to etcd leaves a directory with this name.
+if [ -f "$data/restored" ]; then
     [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"
     rm "$data/restored"
 elif [ -n "${COFRE_RESTORE:-}" ] && [ -e "$data/member" ]; then
