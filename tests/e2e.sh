@@ -7,7 +7,7 @@
 # programs; else they are found or built by peers.sh.
 # FIRST=1 runs only the tests with the tag "first", the most common uses, and builds no other
 # programs. CHANGED=1 skips files that have passed with the same programs, SYSTEMS=0 the files
-# checkout/{systems,release,publish}.bats and hosts/{production,hostip_guides}.bats.
+# checkout/{systems,release,publish}.bats and hosts/{production,hostip_*}.bats.
 # FREE_PORTS names files to which other suites write their range of ports
 # when they end; each allows one more parallel group of tests. SLOWEST=0 is for CI: it runs the
 # files in SUBJECTS only if their subject has changed recently.
@@ -80,7 +80,7 @@ export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
 export DPKG_DEB_COMPRESSOR_LEVEL=0
 
 # The longest files start first, so that the groups end at about the same time.
-LONGEST=(checkout/{systems,release} hosts/hostip_guides compatibility/{mixed,upgrade,upgrade_history}
+LONGEST=(checkout/{systems,release} hosts/hostip_{guides,clients} compatibility/{mixed,upgrade,upgrade_history}
     containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
     cofrectl/compare
     console/{pages,status} hosts/{operations,production} witness/faults chart/{values,pods} takeover/basic
@@ -199,7 +199,7 @@ fi
 if [[ $# == 0 && ${SYSTEMS:-1} == 0 ]]; then
     echo "left out: the builds of a release and on minimal Debian, and the guides on several hosts, which \`make proof\` runs"
     mapfile -t files < <(printf '%s\n' "$here"/tests/e2e/*/*.bats |
-        grep -vE '/(checkout/(systems|release|publish)|hosts/(production|hostip_guides))\.bats')
+        grep -vE '/(checkout/(systems|release|publish)|hosts/(production|hostip_.*))\.bats')
     set -- "${files[@]}"
 fi
 [[ $# -gt 0 ]] || set -- "$here"/tests/e2e/*/*.bats

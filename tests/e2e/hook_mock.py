@@ -1,6 +1,6 @@
 """The target of a webhook.
 
-    hook_mock.py PORT FOLDER
+    [HOOK_ADDRESS=127.0.0.1] hook_mock.py PORT FOLDER
 
 FOLDER/posts has a line for each accepted POST: its path and the body. FOLDER/refused has one for
 each other POST. The file FOLDER/status has the status of the responses, by default 200; while the
@@ -71,4 +71,4 @@ class Target(http.server.BaseHTTPRequestHandler):
         pass
 
 
-http.server.ThreadingHTTPServer(("127.0.0.1", PORT), Target).serve_forever()
+http.server.ThreadingHTTPServer((os.environ.get("HOOK_ADDRESS", "127.0.0.1"), PORT), Target).serve_forever()
