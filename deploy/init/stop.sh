@@ -1,12 +1,14 @@
 #!/bin/sh
 # The preStop hook for StatefulSet pods. Installed in the image as cofre-stop:
-#   cofre-stop STATEFULSET SECONDS
+#   cofre-stop STATEFULSET SECONDS [EXTRA-SECONDS]
 # After a scale-down, the pods with the highest ordinals leave the cluster within SECONDS, highest
 # first. Any other pod remains a member, because Kubernetes is only restarting or rescheduling it,
 # or is stopping all pods (0 replicas). Before a restart, it waits for up to SECONDS until the
-# cluster can serve without it.
+# cluster can serve without it. A pod that cannot leave keeps its node running for up to
+# EXTRA-SECONDS more, as long as the quorum depends on it.
 set -eu
-set_name=$1 patience_s=$2 ends_s=$(($(date +%s) + $2))
+set_name=$1 patience_s=$2 extra_s=${3:-0} ends_s=$(($(date +%s) + $2))
+limit_s=$((ends_s + extra_s))
 pod=${POD_NAME:-$(hostname)}
 number=${pod##*-}
 
@@ -22,6 +24,20 @@ stay() {
     say "not leaving the cluster: $*"
     exit 0
 }
+
+# Fails once the release has been uninstalled or scaled to 0, but not if the API server is down.
+is_needed() {
+    case $(cofrectl replicas "$set_name" 2>&1) in 0 | *"HTTP status 40"[134]*) return 1 ;; esac
+    cofrectl member ok-to-stop >/dev/null 2>&1
+    [ $? = 7 ]
+}
+
+# Kubernetes sends SIGTERM once, which the start scripts ignore as process 1. Its SIGKILL would
+# follow only after EXTRA-SECONDS.
+repeat_sigterm() {
+    while sleep "$patience_s"; do kill 1; done </dev/null >/dev/null 2>&1 &
+}
+[ "$extra_s" = 0 ] || trap repeat_sigterm EXIT
 
 # Two thirds of the time are for this request; the rest is reserved for leaving the cluster.
 wanted=$(cofrectl replicas "$set_name" --within $((patience_s * 2 / 3)) 2>&1) ||
@@ -44,6 +60,14 @@ done
 say "leaving the cluster, which is scaling down to $wanted nodes"
 # The command fails until it is this pod's turn.
 until answer=$(cofrectl host leave --statefulset "$set_name" --replicas "$wanted" 2>&1); do
+    if [ "$extra_s" != 0 ] && is_needed; then
+        [ -n "${is_waiting:-}" ] || say "serving until the cluster keeps its quorum without this node: $answer"
+        # Each attempt on the leader tries to transfer leadership, which delays writes. After the
+        # first SECONDS, attempts are therefore rare until the missing node is back.
+        [ "$(date +%s)" -lt $((limit_s - extra_s)) ] || cofrectl member ok-to-stop --wait 30 >/dev/null 2>&1 || true
+        is_waiting=1 ends_s=$(($(date +%s) + patience_s))
+        [ "$ends_s" -le "$limit_s" ] || ends_s=$limit_s
+    fi
     [ "$(date +%s)" -lt "$ends_s" ] || stay "$answer. To remove the member manually, run: cofrectl member remove ID"
     sleep 1
 done

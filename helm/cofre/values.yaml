@@ -361,6 +361,10 @@ resources: { requests: { cpu: 100m, memory: 128Mi } }
 # How many seconds a pod has to transfer leadership, leave the cluster on
 # scale-down, and close its files.
 terminationGracePeriodSeconds: 120
+# How many more seconds a pod keeps serving after a scale-down if the quorum
+# depends on it. They are added to the pod's grace period. By default 43200 (12
+# hours), or 0 with `sidecars` or `initContainers`, which may ignore SIGTERM.
+scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.
   create: true
@@ -461,4 +465,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 3
+valuesRevision: 4

@@ -154,6 +154,7 @@ serviceAccount:
   annotations: {}
 resources: { requests: { cpu: 100m, memory: 128Mi } }
 terminationGracePeriodSeconds: 120
+scaleDownWaitSeconds: ""
 pdb:
   create: true
   minAvailable: ""
@@ -202,4 +203,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 3
+valuesRevision: 4

@@ -189,11 +189,13 @@ the address, and the default timings, which the user's values override. */}}
 {{- define "cofre.probe" -}}
 {{- $values := (index . 0).Values -}}
 {{- $name := index . 1 -}}
+{{- /* The pod's grace period includes scaleDownWaitSeconds, which is too long for a hung node. */ -}}
+{{- $grace := ternary dict (pick $values "terminationGracePeriodSeconds") (eq $name "readiness") -}}
 {{- with get $values (printf "custom%sProbe" (title $name)) -}}
-{{- toYaml . -}}
+{{- merge dict . $grace | toYaml -}}
 {{- else -}}
 {{- $numbers := omit (get $values (printf "%sProbe" $name) | default dict) "enabled" -}}
 httpGet: { path: {{ (index . 2).path }}, port: {{ (index . 2).port }} }
-{{ merge $numbers (index . 3) | toYaml -}}
+{{ merge $numbers (index . 3) $grace | toYaml -}}
 {{- end -}}
 {{- end -}}

@@ -1,6 +1,6 @@
 {{/* Rejects a scale-down if the remaining pods might not have a quorum. It assumes that the
 pods that are not ready are among those that remain. "helm template" cannot see the cluster,
-so it checks nothing. The cluster checks each removal again. */}}
+so it checks nothing. The cluster checks each removal again, and cofre-stop waits for that. */}}
 {{- define "cofre.checkScale" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "cofre.name" .) -}}
 {{- if $set -}}
@@ -11,5 +11,17 @@ so it checks nothing. The cluster checks each removal again. */}}
 {{- if and (lt $wanted $now) (le (mul 2 $staying) $wanted) -}}
 {{- fail (printf "replicas=%d could cause a loss of quorum: only %d of %d pods are ready. Wait until all pods are ready, or find out why they are not" $wanted $ready $now) -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A container that ignores SIGTERM would delay every restart by this time, so the default
+applies only to pods without containers of the user. */}}
+{{- define "cofre.scaleDownWaitSeconds" -}}
+{{- if not (has .Values.scaleDownWaitSeconds (list nil "")) -}}
+{{- int64 .Values.scaleDownWaitSeconds -}}
+{{- else if or .Values.sidecars .Values.initContainers -}}
+0
+{{- else -}}
+43200
 {{- end -}}
 {{- end -}}

@@ -7,6 +7,7 @@
 {{- $peer := include "cofre.scheme" .Values.auth.peer }}
 {{- $probed := ternary "metrics" "client" (ne "" (include "cofre.hasMetricsPort" .)) }}
 {{- $folders := include "cofre.secretFolders" . | trim }}
+{{- $extraSeconds := include "cofre.scaleDownWaitSeconds" . }}
 {{- $start := .Values.startFromSnapshot }}
 {{- $byJob := include "cofre.isRestoredByJob" . }}
 {{- $mountsBackups := and $start.enabled $start.existingClaim (not $byJob) }}
@@ -51,7 +52,7 @@ spec:
       serviceAccountName: {{ include "cofre.serviceAccount" . | toYaml }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $extraSeconds }}
       {{- with include "cofre.podSecurityContext" . }}
       securityContext: {{- . | nindent 8 }}
       {{- end }}
@@ -161,7 +162,7 @@ spec:
             preStop:
               exec:
                 # A pod beyond the number of replicas leaves the cluster.
-                command: [/usr/local/bin/cofre-stop, {{ toYaml $name }}, {{ max 5 (sub .Values.terminationGracePeriodSeconds 15) | quote }}]
+                command: [/usr/local/bin/cofre-stop, {{ toYaml $name }}, {{ max 5 (sub .Values.terminationGracePeriodSeconds 15) | quote }}, {{ quote $extraSeconds }}]
           # A node answers once it has met a majority, which may take as long as
           # the slowest volume, or as a backup takes to be restored. A restart would
           # begin anew, so there is practically no limit.

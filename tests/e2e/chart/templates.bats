@@ -45,6 +45,18 @@ load ../chart
     has "$output" "terminationGracePeriodSeconds: 1000000"
 }
 
+@test "the wait after a scale-down extends the pod's grace period, but not that of its probe" {
+    periods() { # FLAG...
+        objects "$@" | jq -r '.[] | select(.kind == "StatefulSet").spec.template.spec |
+            [., .containers[0].livenessProbe | .terminationGracePeriodSeconds] | join(" ")'
+    }
+    is "43320 120" "$(periods)"
+    is "43320 120" "$(periods --set customLivenessProbe.tcpSocket.port=2379)"
+    is "120 120" "$(periods --set scaleDownWaitSeconds=0)"
+    is "120 120" "$(periods --set 'sidecars[0].name=a')"
+    is "180 120" "$(periods --set 'sidecars[0].name=a,scaleDownWaitSeconds=60')"
+}
+
 @test "other numbers of replicas change the pods' template in nothing" {
     local count
     for count in 1 3 5; do
