@@ -362,8 +362,9 @@ resources: { requests: { cpu: 100m, memory: 128Mi } }
 # scale-down, and close its files.
 terminationGracePeriodSeconds: 120
 # How many more seconds a pod keeps serving after a scale-down if the quorum
-# depends on it. They are added to the pod's grace period. By default 43200 (12
-# hours), or 0 with `sidecars` or `initContainers`, which may ignore SIGTERM.
+# depends on it. They are added to the pod's grace period. By default 3600 with
+# Argo CD or `helm template`, unless there are `sidecars` or `initContainers`,
+# which may ignore SIGTERM. Otherwise 0, because Helm checks a scale-down.
 scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.

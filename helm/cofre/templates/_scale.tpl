@@ -15,13 +15,13 @@ so it checks nothing. The cluster checks each removal again, and cofre-stop wait
 {{- end -}}
 
 {{/* A container that ignores SIGTERM would delay every restart by this time, so the default
-applies only to pods without containers of the user. */}}
+applies only to pods without containers of the user, and only where cofre.checkScale cannot run. */}}
 {{- define "cofre.scaleDownWaitSeconds" -}}
 {{- if not (has .Values.scaleDownWaitSeconds (list nil "")) -}}
 {{- int64 .Values.scaleDownWaitSeconds -}}
-{{- else if or .Values.sidecars .Values.initContainers -}}
+{{- else if or .Values.sidecars .Values.initContainers (include "cofre.seesCluster" .) -}}
 0
 {{- else -}}
-43200
+3600
 {{- end -}}
 {{- end -}}

@@ -215,7 +215,7 @@ YAML
     has "$output" "--auto-compaction-retention=1000000"
     has "$output" '- "2000000"'
     has "$output" "terminationGracePeriodSeconds: 3000000"
-    has "$output" '"2999985", "43200"]'
+    has "$output" '"2999985", "3600"]'
     has "$output" "runAsUser: 1000660000"
     has "$output" "memory: 4000000000"
     has "$output" 'value: "8000000000"'

@@ -50,8 +50,8 @@ load ../chart
         objects "$@" | jq -r '.[] | select(.kind == "StatefulSet").spec.template.spec |
             [., .containers[0].livenessProbe | .terminationGracePeriodSeconds] | join(" ")'
     }
-    is "43320 120" "$(periods)"
-    is "43320 120" "$(periods --set customLivenessProbe.tcpSocket.port=2379)"
+    is "3720 120" "$(periods)"
+    is "3720 120" "$(periods --set customLivenessProbe.tcpSocket.port=2379)"
     is "120 120" "$(periods --set scaleDownWaitSeconds=0)"
     is "120 120" "$(periods --set 'sidecars[0].name=a')"
     is "180 120" "$(periods --set 'sidecars[0].name=a,scaleDownWaitSeconds=60')"
