@@ -156,10 +156,18 @@ bool raft_progress_rejected(struct raft_peer *p, uint64_t index, uint64_t hint)
     return true;
 }
 
+/* In the election that ends a record, the witness may vote before a slow member
+ * has even received the request. That member has just passed a probe, and gets
+ * the time to sync its vote and the first entry. */
+static bool raft_progress_is_rejoining(const struct raft *r,
+                                       const struct raft_peer *p)
+{
+    return r->term == r->renewed_term && p->match == 0;
+}
+
 bool raft_progress_is_stalled(const struct raft *r, const struct raft_peer *p)
 {
-    /* If the witness has voted first, the member still has to sync its vote. */
-    uint32_t syncs = r->term == r->renewed_term && p->match == 0 ? 2 : 1;
+    uint32_t syncs = raft_progress_is_rejoining(r, p) ? 2 : 1;
     return r->stall_ticks != 0 && p->stalled_ticks >= syncs * r->stall_ticks;
 }
 
@@ -167,7 +175,10 @@ bool raft_progress_is_stalled(const struct raft *r, const struct raft_peer *p)
  * still responds. Without a witness the leader could do nothing about it. */
 bool raft_progress_has_failed(const struct raft *r, const struct raft_peer *p)
 {
-    return p->silent_ticks >= r->config.election_ticks ||
+    bool is_awaited = raft_progress_is_rejoining(r, p) &&
+                      p->silent_ticks < r->stall_ticks &&
+                      !HAS_BUG(LIFE_SLOW_VOTER_FAILS);
+    return (p->silent_ticks >= r->config.election_ticks && !is_awaited) ||
            (r->conf.witness != 0 && raft_progress_is_stalled(r, p) &&
             !HAS_BUG(LIFE_STALL_IGNORED));
 }
