@@ -117,6 +117,7 @@ CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
 USES_backup := client grpc proto s3 lineage restore times
+PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
 USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
@@ -230,7 +231,7 @@ $(FLAVOURS:%=$(BUILD)/%/node/server/config/version.o): $(BUILD)/gen/commit.h
 
 $(BUILD)/gen/production/files.h: $(addprefix deploy/production/,embed.sh cofre.env settings.env compose.yml manage.sh)
 	@mkdir -p $(@D); $^ >$@
-$(FLAVOURS:%=$(BUILD)/%/client/cli/init.o): $(BUILD)/gen/production/files.h
+$(FLAVOURS:%=$(BUILD)/%/client/cli/commands/cert/init.o): $(BUILD)/gen/production/files.h
 
 # The feature list, rewritten only when its content changes. Tests also link nodes with other lists: gen/features/none.c, all.c, without-NAME.c.
 features_of = $(if $(filter chosen,$(1)),$(FEATURES),$(if $(filter none,$(1)),,$(foreach f,$(ALL_FEATURES),$(if $(filter $(1:without-%=%),$(f) $(NEEDS_$(f))),,$(f)))))

@@ -11,7 +11,7 @@
 
 #include "base/amount.h"
 #include "base/text.h"
-#include "cli/limit.h"
+#include "cli/commands/auth/limit.h"
 #include "fuzz.h"
 
 enum { TEXT_MAX = 1 << 20, FLAG_SETS_MAX = 8 };

@@ -3,7 +3,7 @@
  * Pairs that are read are the same after they are exported and read again.
  * JSON that is accepted is valid for jansson, too.
  */
-#include "cli/pairs.h"
+#include "cli/formats/pairs.h"
 
 #include <jansson.h>
 

@@ -3,7 +3,7 @@
 #include "../test.h"
 
 #include "base/slice.h"
-#include "cli/bar.h"
+#include "cli/core/bar.h"
 
 static void is_text(uint64_t done, uint64_t total, double s, size_t width,
                     const char *expected)

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/rng.h"
 #include "base/text.h"
-#include "cli/pairs.h"
+#include "cli/formats/pairs.h"
 
 enum { ROUNDS = 2000, KEYS_MAX = 8, TEXT_MAX = 1200 };
 

@@ -5,7 +5,7 @@
 #include <pty.h>
 #include <unistd.h>
 
-#include "cli/progress.h"
+#include "cli/core/progress.h"
 
 static int terminal, kept_stderr;
 

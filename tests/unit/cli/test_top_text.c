@@ -1,4 +1,4 @@
-#include "cli/top.h"
+#include "cli/commands/top/top.h"
 
 #include "../test.h"
 

@@ -1,0 +1,325 @@
+/*
+ * host leave: removes the node of this host from its cluster permanently. The
+ * kit has it as cofre-leave. The cluster rejects this if the remaining members
+ * would have no quorum. The data of the node are kept.
+ */
+#include "host.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/container.h"
+#include "base/err.h"
+#include "base/file.h"
+#include "base/machine.h"
+#include "cli/commands/backup/backup.h"
+#include "lifecycle/lifecycle.h"
+
+enum { TRIES_MAX = 20, LINE_MAX_BYTES = 2 << 20 };
+
+/* ---- the running node ---- */
+
+/* The value of --data-dir in the command line of a node; NULL: the process is
+ * none, or cofre-start has not started it. */
+static const char *host_data_dir_of(struct cli *x, const char *process)
+{
+    static const char flag[] = "--data-dir=";
+    const char *path =
+        arena_printf(&x->flags.arena, "/proc/%s/cmdline", process);
+    struct buf line = BUF_INIT(LINE_MAX_BYTES);
+    const char *found = NULL;
+    if (file_read(path, &line) == 0 && strcmp(buf_text(&line), "cofre") == 0) {
+        const char *word = buf_text(&line), *end = word + line.size;
+        for (; word < end && found == NULL; word += strlen(word) + 1) {
+            if (strncmp(word, flag, sizeof flag - 1) == 0) {
+                found = arena_strdup(&x->flags.arena, word + sizeof flag - 1);
+            }
+        }
+    }
+    buf_release(&line);
+    return found;
+}
+
+static void host_find_process(struct cli *x, struct host_node *ret)
+{
+    const char *wanted = getenv("ETCD_DATA_DIR");
+    int count = 0;
+    DIR *directory = opendir("/proc");
+    for (struct dirent *e; directory && (e = readdir(directory)) != NULL;) {
+        const char *data_dir = isdigit((unsigned char)e->d_name[0])
+                                   ? host_data_dir_of(x, e->d_name)
+                                   : NULL;
+        if (data_dir &&
+            (!wanted || !*wanted || strcmp(data_dir, wanted) == 0)) {
+            *ret = (struct host_node){.process = (pid_t)atol(e->d_name),
+                                      .data_dir = data_dir};
+            count++;
+        }
+    }
+    if (directory) {
+        closedir(directory);
+    }
+    if (count != 1) {
+        cli_exit(
+            CLI_EXIT_ERROR, "%s",
+            count ? "several nodes are running on this host; set ETCD_DATA_DIR "
+                    "to the data directory of one of them"
+                  : "no running node on this host was started by cofre-start "
+                    "with --initial-cluster-state=auto. cofre-start uses that "
+                    "mode unless ETCD_CONFIG_FILE, ETCD_FORCE_NEW_CLUSTER or "
+                    "ETCD_INITIAL_CLUSTER_STATE=existing is set; remove that "
+                    "setting and restart the node");
+    }
+}
+
+/* The ID of the data directory; 0: it has none. */
+static uint64_t host_read_volume(struct cli *x, const struct host_node *h)
+{
+    struct buf json = BUF_INIT(LINE_MAX_BYTES);
+    struct lifecycle state;
+    bool is_read = file_read(host_path(x, h, "member/state"), &json) == 0 &&
+                   lifecycle_decode(buf_slice(&json), &state) == 0;
+    buf_release(&json);
+    return is_read ? state.volume : 0;
+}
+
+/* Whether the node at `url` is this one: by the ID of its data directory, or by
+ * the start of its process if it has none, is an older version or etcd. The
+ * only endpoint is also accepted if it serves no metrics. */
+static bool host_is_at(struct cli *x, const struct host_node *h,
+                       const char *url, bool is_only)
+{
+    struct buf metrics = BUF_INIT(CLI_METRICS_MAX);
+    const char *text =
+        cli_read_metrics(x, url, &metrics) == 0 ? buf_text(&metrics) : "";
+    uint64_t volume = cli_metric_id(text, "cofre_data_directory_info", "id");
+    double start_s = cli_metric(text, "process_start_time_seconds");
+    double apart_s = start_s - machine_start_time_s(h->process);
+    buf_release(&metrics);
+    if (volume != 0) {
+        return volume == host_read_volume(x, h);
+    }
+    /* The kernel counts hundredths of a second. */
+    return start_s > 0 ? apart_s > -0.005 && apart_s < 0.005 : is_only;
+}
+
+/* A shell often has the endpoints of the whole cluster. */
+void host_find_local(struct cli *x, struct host_node *ret)
+{
+    size_t count;
+    host_find_process(x, ret);
+    char **urls = cli_endpoints(x, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (host_is_at(x, ret, urls[i], count == 1)) {
+            pflag_find(&x->flags, "endpoints")->text = urls[i];
+            return;
+        }
+    }
+    cli_exit(CLI_EXIT_BAD_ARGS,
+             "the node for %s is not responding at %s; set ETCDCTL_ENDPOINTS "
+             "to that node's client URL",
+             ret->data_dir, pflag_text(&x->flags, "endpoints"));
+}
+
+/* Also connects to the node. Exits the process if it does not respond. */
+static void host_find_node(struct cli *x, struct host_node *ret)
+{
+    host_find_local(x, ret);
+    cli_connect(x, true);
+    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
+    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
+    ret->id = CLI_MESSAGE(Pb__StatusResponse, reply)->header->member_id;
+    cofre_reply_free(reply);
+}
+
+static const Pb__MemberListResponse *host_members(struct cli *x)
+{
+    /* The reply is not freed: the process exits soon. */
+    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
+    return CLI_MESSAGE(Pb__MemberListResponse,
+                       cli_call(x, &request.base, NULL));
+}
+
+const char *host_path(struct cli *x, const struct host_node *h,
+                      const char *name)
+{
+    return arena_printf(&x->flags.arena, "%s/%s", h->data_dir, name);
+}
+
+void host_put(struct cli *x, const struct host_node *h, const char *name,
+              struct slice text)
+{
+    const char *path = host_path(x, h, name);
+    struct stat directory;
+    int number = file_put(path, text);
+    if (number == 0 && geteuid() == 0 &&
+        (stat(h->data_dir, &directory) != 0 ||
+         lchown(path, directory.st_uid, directory.st_gid) != 0)) {
+        number = errno;
+    }
+    if (number) {
+        cli_exit(CLI_EXIT_IO, "%s: %s", path, strerror(number));
+    }
+}
+
+/* ---- leave ---- */
+
+/* Transfers the leadership first, which avoids an election. If this node is not
+ * the leader, the call fails without effect. */
+static void host_move_leader(struct cli *x, const struct host_node *h,
+                             const Pb__MemberListResponse *all,
+                             const struct host_order *o)
+{
+    for (size_t i = 0; i < all->n_members; i++) {
+        const Pb__Member *m = all->members[i];
+        if (m->id != h->id && !m->islearner && m->name[0] && host_stays(m, o)) {
+            Pb__MoveLeaderRequest request = PB__MOVE_LEADER_REQUEST__INIT;
+            request.targetid = m->id;
+            cli_try_call(x->client, &request.base, NULL);
+            return;
+        }
+    }
+}
+
+static const char only_node[] = "this is the only node in its cluster";
+
+/* The other nodes may have left at the same time. */
+static bool host_is_last(struct cli *x, const struct host_node *h)
+{
+    struct cofre_reply *reply = NULL;
+    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
+    if (cli_try_call(x->client, &request.base, &reply) != COFRE_OK) {
+        return false;
+    }
+    const Pb__MemberListResponse *all =
+        CLI_MESSAGE(Pb__MemberListResponse, reply);
+    bool is_last = all->n_members == 1 && all->members[0]->id == h->id;
+    cofre_reply_free(reply);
+    return is_last;
+}
+
+static void host_remove(struct cli *x, const struct host_node *h,
+                        const char *others)
+{
+    struct cofre *client = cli_open_one(x, others);
+    Pb__MemberRemoveRequest request = PB__MEMBER_REMOVE_REQUEST__INIT;
+    request.id = h->id;
+    for (int i = 1; cli_try_call(client, &request.base, NULL) != COFRE_OK;
+         i++) {
+        int code = cofre_error_code(client);
+        if (code == COFRE_NOT_FOUND) {
+            return;
+        }
+        /* Members have been connected only for a short time, or the leader has
+         * changed or is busy. The removal may have succeeded nevertheless. */
+        bool is_temporary = code == COFRE_DEADLINE_EXCEEDED ||
+                            (code == COFRE_UNAVAILABLE &&
+                             proto_is_api_error(cofre_error_text(client)));
+        if (host_is_last(x, h)) {
+            unlink(host_path(x, h, CONTAINER_LEAVING));
+            cli_exit(CLI_EXIT_ERROR, "%s", only_node);
+        }
+        if (i == TRIES_MAX || !is_temporary) {
+            unlink(host_path(x, h, CONTAINER_LEAVING));
+            cli_exit(CLI_EXIT_ERROR, "the cluster rejected the removal: %s",
+                     cli_error_text(client, &x->flags.arena));
+        }
+        sleep(1);
+    }
+}
+
+static void host_run_leave(struct cli *x, int argc, char **argv)
+{
+    struct host_node h;
+    struct buf others = BUF_INIT(SIZE_MAX), container = BUF_INIT(SIZE_MAX);
+    if (argc) {
+        cli_refuse_usage(x, "this command takes no arguments; it applies to "
+                            "the node running on this host");
+    }
+    cli_begin(x, CLI_TEXT_ONLY);
+    const char *set = pflag_text(&x->flags, "statefulset");
+    const struct host_order order = {
+        .set = *set ? set : NULL, .replicas = pflag_int(&x->flags, "replicas")};
+    host_find_node(x, &h);
+    const Pb__MemberListResponse *all = host_members(x);
+    for (size_t i = 0; i < all->n_members; i++) {
+        const Pb__Member *m = all->members[i];
+        if (m->id != h.id && m->n_clienturls) {
+            buf_printf(&others, "%s%s", others.size ? "," : "",
+                       m->clienturls[0]);
+        }
+    }
+    if (others.size == 0) {
+        cli_exit(CLI_EXIT_ERROR, "%s", only_node);
+    }
+    host_move_leader(x, &h, all, &order);
+    host_wait_for_turn(x, &h, all, &order);
+    container_id(&container);
+    host_put(x, &h, CONTAINER_LEAVING, buf_slice(&container));
+    host_remove(x, &h, buf_text(&others));
+    host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
+    unlink(host_path(x, &h, CONTAINER_LEAVING));
+    puts("This node has left the cluster. You can now remove its container or "
+         "disable its service.");
+    buf_release(&others);
+    buf_release(&container);
+}
+
+/* ---- has-left: for the start scripts ---- */
+
+static void host_run_has_left(struct cli *x, int argc, char **argv)
+{
+    cli_begin_local(x, CLI_TEXT_ONLY);
+    cli_quit(argc == 1 && container_has_left(argv[0]) ? 0 : CLI_EXIT_ERROR);
+}
+
+static const struct pflag data_dir_flags[] = {
+    {"other-volume", PFLAG_BOOL, "false",
+     "print only the directory on a volume mounted for another image, or an "
+     "empty line if there is none"},
+    {0}};
+
+static const struct pflag leave_flags[] = {
+    {"statefulset", PFLAG_STRING, "",
+     "the pod's StatefulSet; pods with higher ordinals leave first"},
+    {"replicas", PFLAG_INT, "0",
+     "with --statefulset: the number of pods that remain"},
+    {0}};
+
+static const struct pflag recover_flags[] = {
+    {"join", PFLAG_BOOL, "false",
+     "abandon this node's separate cluster and join the cluster of the other "
+     "hosts"},
+    {"yes", PFLAG_BOOL, "false",
+     "apply the change instead of only describing it"},
+    {0}};
+
+/* Help does not list commands without a group: the kit has cofre-leave and
+ * cofre-recover. */
+const struct cli_command cli_host = {
+    .name = "host",
+    .summary = "Manages the node running on this host",
+    .group = "",
+    .parent = &cli_root,
+    .children = (const struct cli_command *const[]){
+        CLI_COMMAND(&cli_host, "leave", "[options]",
+                    "Removes this host's node from its cluster", leave_flags,
+                    host_run_leave),
+        CLI_COMMAND(
+            &cli_host, "recover", "[options]",
+            "Recovers the cluster from this host's node after quorum is lost",
+            recover_flags, host_run_recover),
+        CLI_COMMAND(
+            &cli_host, "has-left", "<data-dir>",
+            "Exits with status 0 if the node was removed by `host leave`", NULL,
+            host_run_has_left),
+        CLI_COMMAND(&cli_host, "data-dir", "[options]",
+                    "Prints the default data directory for a node on this host",
+                    data_dir_flags, host_run_data_dir),
+        &cli_host_restorable, NULL}};
