@@ -154,7 +154,11 @@ static void form_on_request(void *ctx, const char *method, const char *path,
 {
     struct form *f = ctx;
     if (strcmp(path, PEER_HOST_PATH) != 0) {
-        peer_answer_text(rq, 404, "this host has no data yet\n");
+        /* A follower may still take this host for its leader, and would read
+         * 404 as "lease not found". */
+        bool is_lease = slice_starts(slice_str(path), slice_str("/leases"));
+        peer_answer_text(rq, is_lease ? 503 : 404,
+                         "this host has no data yet\n");
         return;
     }
     struct buf json = BUF_INIT(WHY_MAX);
