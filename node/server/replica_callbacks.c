@@ -93,6 +93,20 @@ static void replica_callbacks_apply_normal(struct node *n,
     watch_notify(n->store.watch);
 }
 
+/* At the first entry of a new leader, every earlier entry is applied. A leader
+ * holds an election whenever it stops using the witness, which must not keep
+ * abandoned leases alive. */
+static void replica_callbacks_start_leases(struct node *n, uint64_t term)
+{
+    uint64_t now_ms = loop_clock_ms(n->loop);
+    if (term == n->reelection_term) {
+        lease_resume(n->store.lessor, now_ms, now_ms - n->reelection_ms);
+    } else {
+        lease_promote(n->store.lessor, now_ms,
+                      health_overlap_ms(replica_health(n->replica)));
+    }
+}
+
 /* An entry that has no request of a client. */
 static void replica_callbacks_apply_other(struct node *n,
                                           const struct raft_entry *e,
@@ -108,10 +122,7 @@ static void replica_callbacks_apply_other(struct node *n,
     } else if (replica_status(n->replica)->role == RAFT_LEADER &&
                replica_status(n->replica)->term == e->term &&
                !lease_is_primary(n->store.lessor)) {
-        /* The first entry of a new leader. Every earlier entry is applied, so
-         * the leases' remaining times can start here. */
-        lease_promote(n->store.lessor, loop_clock_ms(n->loop),
-                      health_overlap_ms(replica_health(n->replica)));
+        replica_callbacks_start_leases(n, e->term);
     }
     mvcc_end(n->store.mvcc, e->index, e->term);
 }
@@ -173,6 +184,10 @@ static void replica_callbacks_changed(void *ctx,
         raft_add_entropy(replica_raft(n->replica), node_random());
     }
     if (before->role == RAFT_LEADER && now->role != RAFT_LEADER) {
+        if (now->role == RAFT_CANDIDATE && now->term == before->term + 1) {
+            n->reelection_term = now->term;
+            n->reelection_ms = loop_now_ms(n->loop);
+        }
         lease_demote(n->store.lessor);
     }
     if (before->role != RAFT_LEADER && now->role == RAFT_LEADER) {

@@ -70,6 +70,8 @@ struct node {
     struct store store;
     struct replica *replica;
     uint64_t leader_changes;
+    /* The last election that this member has begun while it was the leader. */
+    uint64_t reelection_term, reelection_ms;
     struct node_raft_notes {
         uint64_t hashes[64]; /* notes since the last change of term or leader */
         uint32_t count;

@@ -13,9 +13,11 @@ struct lease {
     int64_t ttl_s;
     int64_t remaining_s; /* remaining TTL of the last checkpoint; 0: none */
     uint64_t expiry_ms;  /* only when primary */
-    uint64_t due_ms;     /* lease_expired() returns it then: expiry or retry */
-    ptrdiff_t slot;      /* index in the heap, or LEASE_NO_SLOT */
-    void *keys;          /* a tree of struct lease_key, for tsearch() */
+    /* lease_expired() returns it then: expiry or retry. When not primary, the
+     * expiry before lease_demote(), or 0. */
+    uint64_t due_ms;
+    ptrdiff_t slot; /* index in the heap, or LEASE_NO_SLOT */
+    void *keys;     /* a tree of struct lease_key, for tsearch() */
     size_t key_count;
     uint64_t key_bytes;
 };

@@ -216,10 +216,26 @@ void lease_demote(struct lessor *l)
     lease_heap_release(&l->heap);
     for (size_t i = 0; i < l->leases.capacity; i++) {
         if (l->leases.slots[i].id) {
-            ((struct lease *)l->leases.slots[i].value)->expiry_ms = 0;
+            struct lease *lease = l->leases.slots[i].value;
+            lease->due_ms = lease->expiry_ms;
+            lease->expiry_ms = 0;
         }
     }
     l->primary = false;
+}
+
+void lease_resume(struct lessor *l, uint64_t now_ms, uint64_t paused_ms)
+{
+    for (size_t i = 0; i < l->leases.capacity; i++) {
+        if (l->leases.slots[i].id) {
+            struct lease *lease = l->leases.slots[i].value;
+            lease_set_expiry(l, lease,
+                             lease->due_ms
+                                 ? lease->due_ms + paused_ms
+                                 : now_ms + lease_logged_ttl_ms(lease));
+        }
+    }
+    l->primary = true;
 }
 
 /* A lease has expired if its TTL ended before the time that this returns. */

@@ -94,6 +94,9 @@ int64_t lease_largest(const struct lessor *l);
  * or the remaining TTL of its last checkpoint. */
 void lease_promote(struct lessor *l, uint64_t now_ms, uint64_t extend_ms);
 void lease_demote(struct lessor *l);
+/* Replaces lease_promote() if no other member has led since lease_demote(),
+ * `paused_ms` ago. Each lease keeps the time that it had left. */
+void lease_resume(struct lessor *l, uint64_t now_ms, uint64_t paused_ms);
 /* Leases expire this long after their TTL has ended, and can be renewed until
  * then. A lease that has expired stays so. */
 void lease_set_grace(struct lessor *l, uint64_t now_ms, uint64_t grace_ms);

@@ -245,3 +245,19 @@ is_removal_held() { # member id
     wait_for 60 writes "$follower" after
     writes "$lead" after
 }
+
+@test "the election that ends the use of the witness does not restart leases" {
+    local lead follower lease before
+    cluster_init 2 --witness "$SHARE"
+    pair_start
+    lead=$(leader) follower=$(other "$lead")
+    lease=$(ctl lease grant 600 | cut -d' ' -f2)
+    left_s() { ctl_on "$lead" lease timetolive "$lease" -w json | jq .ttl; }
+    has_aged() { before=$(left_s) && [ "$before" -lt 590 ]; }
+    node_kill "$follower"
+    wait_for 30 writes "$lead" alone
+    wait_for 30 has_aged
+    node_start "$follower"
+    wait_for 60 is_not_using_witness
+    [ "$(left_s)" -le "$before" ]
+}
