@@ -269,15 +269,19 @@ struct held_call {
     uint64_t began_ms;
 };
 
-/* A token from beyond the log is probably from before a restore, and its client
- * must learn in time that it has to log in again. */
+/* A client must learn in time to log in again, or to try another member. That
+ * helps if its token is from beyond the log, as after a restore, or if this
+ * member's disk hangs. */
 static uint64_t api_who_wait_ms(struct api *a, const struct grpc_call *call)
 {
+    struct replica *r = a->config.replica;
+    uint64_t timeout_ms = a->config.request_timeout_ms;
     struct slice letters;
-    bool is_beyond = auth_is_on(apply_auth(a->config.apply)) &&
-                     auth_token_split(api_token(call), &letters) >
-                         replica_status(a->config.replica)->last_index;
-    return is_beyond ? API_APPLIED_WAIT_MS : a->config.request_timeout_ms;
+    bool is_futile = auth_is_on(apply_auth(a->config.apply)) &&
+                     (auth_token_split(api_token(call), &letters) >
+                          replica_status(r)->last_index ||
+                      replica_sync_ms(r) > timeout_ms / 2);
+    return is_futile ? API_APPLIED_WAIT_MS : timeout_ms;
 }
 
 /* Resumes a call that was held for its token, for authentication to be enabled

@@ -40,6 +40,7 @@ enum {
     FLAGS_MAX = 8,
     /* docs/reference/guarantees.md promises progress up to these delays. */
     SYNC_MS_MAX = 2 * SECOND,
+    WITNESS_SYNC_MS_MAX = 1400,
     ROUND_TRIP_MS_MAX = 800,
     FIXED_TIMING_MS_MAX = 300,
 };

@@ -80,7 +80,8 @@ static uint64_t slowness_tolerated_ms(uint64_t adaptive_ms)
 
 static uint64_t slowness_tolerated_sync_ms(void)
 {
-    return slowness_tolerated_ms(SYNC_MS_MAX / (world.has_witness ? 2 : 1));
+    return slowness_tolerated_ms(world.has_witness ? WITNESS_SYNC_MS_MAX
+                                                   : SYNC_MS_MAX);
 }
 
 void slowness_begin(void)

@@ -151,8 +151,9 @@ struct raft {
     struct raft_witness_request ready_witness; /* in the last ready */
 
     bool is_apply_paused;
-    bool holds_entries;                 /* see raft_hold_entries() */
-    uint32_t stall_ticks, answer_ticks; /* see raft_set_witness_ticks() */
+    bool holds_entries; /* see raft_hold_entries() */
+    /* See raft_set_witness_ticks(). */
+    uint32_t stall_ticks, probe_ticks, answer_ticks;
     /* Since its start this member has known a leader, or has skipped terms. */
     bool has_recent_term;
 

@@ -370,9 +370,11 @@ void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
 /* With a witness, a follower counts as failed when it lacks entries and its
  * match index has not advanced for `stall_ticks`; 0: never. Candidates and
  * leaders wait up to `answer_ticks` for the witness's response, even if the
- * election timeout is shorter. Both are 0 at first. */
+ * election timeout is shorter. The leader stops using the witness once the
+ * members store an entry within `probe_ticks`; 0: within any time. All are 0 at
+ * first. */
 void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
-                            uint32_t answer_ticks);
+                            uint32_t probe_ticks, uint32_t answer_ticks);
 /* A follower acts as if election_ticks had passed since the leader's last
  * message, until the next one arrives. */
 void raft_suspect_leader(struct raft *r);

@@ -256,15 +256,15 @@ static uint32_t witness_count_active(const struct raft *r, uint64_t index)
 }
 
 /* Ends the record when a majority of the members has responded for an election
- * timeout, and has stored an empty entry in well under the time of a stall. A
+ * timeout, and has stored an empty entry in time. A
  * slower majority would soon cause another record and election. */
 static void witness_probe(struct raft *r)
 {
     struct raft_witness *w = &r->witness;
     w->probe_ticks++;
     if (witness_count_active(r, w->probe_index) < raft_quorum_size(r)) {
-        bool is_late = 4 * (w->probe_ticks + 1) > 3 * r->stall_ticks &&
-                       r->stall_ticks && !HAS_BUG(LIFE_SLOW_MEMBER_RETURNS);
+        bool is_late = r->probe_ticks && w->probe_ticks >= r->probe_ticks &&
+                       !HAS_BUG(LIFE_SLOW_MEMBER_RETURNS);
         w->is_probing &= !is_late && w->lacking_ticks == 0;
     } else if (!w->is_probing) {
         w->is_probing =
@@ -291,9 +291,10 @@ static void witness_lead(struct raft *r)
 }
 
 void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
-                            uint32_t answer_ticks)
+                            uint32_t probe_ticks, uint32_t answer_ticks)
 {
     r->stall_ticks = stall_ticks;
+    r->probe_ticks = probe_ticks;
     r->answer_ticks = answer_ticks;
 }
 

@@ -129,16 +129,38 @@ static void note_changes(struct replica *r)
     r->callbacks.changed(r->callbacks.ctx, &before, now);
 }
 
-/* The length of a tick follows the network, these two durations do not. A write
- * may wait for two syncs, so a stall is less than half of the request timeout,
- * which depends only on the configured election timeout. */
+/* A member is taken back if a sync and a round trip are well below a stall. The
+ * probe may also have to wait for the sync before its own. */
+static uint32_t replica_probe_ms(struct replica *r, uint32_t stall_ms)
+{
+    const struct raft_conf_state *conf = raft_conf(r->raft);
+    uint32_t prompt_ms = stall_ms / 4 * 3, wait_ms = 0;
+    for (uint32_t i = 0; conf->witness && i < conf->voter_count; i++) {
+        const struct health_member *m =
+            health_member(r->health, conf->voters[i]);
+        if (m && m->id != r->status.id &&
+            m->fsync_now_us / 1000 + m->rtt_median_ms <= prompt_ms) {
+            wait_ms = MAX(wait_ms, m->fsync_now_us / 1000);
+        }
+    }
+    return prompt_ms + wait_ms;
+}
+
+/* A write may wait for two syncs, so a stall is less than half of the request
+ * timeout, which depends on the configured election timeout. It is longer if
+ * the leader is slow too, because the witness would gain nothing. */
 static void replica_set_witness_ticks(struct replica *r)
 {
+    const struct health_status *timing = health_status(r->health);
     uint32_t divisor = MAX(r->config.health.time_divisor, 1);
-    uint32_t tick_ms = health_status(r->health)->heartbeat_ms * divisor;
-    uint32_t election_ms =
+    uint32_t tick_ms = timing->heartbeat_ms * divisor;
+    uint32_t configured_ms =
         (uint32_t)r->config.tick_ms * r->config.raft.election_ticks * divisor;
-    raft_set_witness_ticks(r->raft, MAX(STALL_MS, election_ms) / tick_ms,
+    uint32_t stall_ms =
+        MIN(2 * replica_sync_ms(r), timing->election_ms * divisor);
+    stall_ms = MAX(stall_ms, MAX(STALL_MS, configured_ms));
+    raft_set_witness_ticks(r->raft, stall_ms / tick_ms,
+                           replica_probe_ms(r, stall_ms) / tick_ms,
                            WITNESS_ANSWER_MS / tick_ms);
 }
 
@@ -434,4 +456,9 @@ uint64_t replica_leaderless_ms(struct replica *r)
     return r->leaderless_since_ms && r->now_ms > r->leaderless_since_ms
                ? r->now_ms - r->leaderless_since_ms
                : 0;
+}
+
+uint32_t replica_sync_ms(const struct replica *r)
+{
+    return health_member(r->health, r->status.id)->fsync_now_us / 1000;
 }

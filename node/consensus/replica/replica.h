@@ -350,6 +350,8 @@ bool replica_has_leader(struct replica *r);
 uint64_t replica_leaderless_ms(struct replica *r);
 /* The number of proposals that wait for their result. */
 uint32_t replica_pending(const struct replica *r);
+/* How long a sync of this member takes now, including one that still runs. */
+uint32_t replica_sync_ms(const struct replica *r);
 
 struct replica_stats {
     uint64_t proposals_failed; /* not applied here before the deadline */

@@ -19,6 +19,11 @@ bool replica_has_leader(struct replica *r)
 {
     return fake.has_leader;
 }
+uint32_t replica_sync_ms(const struct replica *r)
+{
+    return 0;
+}
+
 uint64_t replica_leaderless_ms(struct replica *r)
 {
     return fake.leaderless_ms;
