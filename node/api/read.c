@@ -421,7 +421,11 @@ static void api_read_on_key_lease(void *ctx, int err, struct slice response)
  * continues, because the leader may be slower, or may not know the request. */
 static bool api_read_poll_renewal(struct api_wait *w)
 {
-    enum { OWN_READ_MS = 100 };
+    enum {
+        OWN_READ_MS = 100,
+        /* Lookups at a frozen leader must leave slots for the renewals. */
+        SLOTS_MAX = API_FORWARDS_MAX / 4,
+    };
     struct read_call *r = container_of(w, struct read_call, base.deferral);
     struct api_call *c = &r->base;
     struct api *a = c->api;
@@ -431,6 +435,7 @@ static bool api_read_poll_renewal(struct api_wait *w)
     }
     if (api_now_ms(a) - c->requested_ms < OWN_READ_MS ||
         !replica_has_leader(a->config.replica) ||
+        a->turns.slot_counts[API_NEEDS_FORWARD] >= SLOTS_MAX ||
         !api_slot_is_free(a, t, API_NEEDS_FORWARD)) {
         return false;
     }

@@ -1029,6 +1029,40 @@ static void forwarded_renewals_take_turns(void **state)
     end_calls();
 }
 
+static struct {
+    int count;
+    void (*done)(void *ctx, int err, struct slice response);
+    void *ctx[CALLS];
+} lookups;
+
+static void hold_lookup(void *ctx, struct slice key,
+                        void (*done)(void *, int, struct slice), void *done_ctx)
+{
+    lookups.done = done;
+    lookups.ctx[lookups.count++] = done_ctx;
+}
+
+static void lookups_at_a_frozen_leader_leave_slots_for_renewals(void **state)
+{
+    Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
+    q.key = data_of("lock");
+    q.keys_only = true;
+    fake.status.role = RAFT_FOLLOWER;
+    fake.api->config.callbacks.forward_key_lease = hold_lookup;
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.KV/Range");
+        calls[i].metadata[0] = API_RENEWAL_KEY;
+        calls[i].metadata[1] = "1";
+        call_pb(&calls[i], &q);
+    }
+    api_tick(fake.api, fake.api->tick_ms + 1000);
+    assert_int_equal(lookups.count, API_FORWARDS_MAX / 4);
+    for (int i = 0; i < lookups.count; i++) {
+        lookups.done(lookups.ctx[i], ERR_TIMEOUT, slice_str(""));
+    }
+    end_calls();
+}
+
 static void unanswered_renewals_are_limited_for_each_tenant(void **state)
 {
     Pb__LeaseKeepAliveRequest k = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
@@ -1383,6 +1417,7 @@ int main(void)
         TEST(no_response_is_built_once_others_use_the_tenants_memory),
         TEST(proposals_beyond_the_window_take_turns),
         TEST(forwarded_renewals_take_turns),
+        TEST(lookups_at_a_frozen_leader_leave_slots_for_renewals),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
         TEST(forwarded_times_to_live_take_turns),
         TEST(a_follower_lists_the_keys_of_a_lease_itself),
