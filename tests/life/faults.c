@@ -410,6 +410,9 @@ static void faults_on_due(void *ctx)
     if (faults[kind](faults_pick_host())) {
         life_note(kind);
     }
+    if (world.has_apps) {
+        liveness_update();
+    }
     life_after(life_pick(*pause_ms), NULL, faults_on_due, ctx);
 }
 

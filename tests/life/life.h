@@ -299,6 +299,8 @@ bool slowness_tolerates_link(const struct host *a, const struct host *b);
 
 /* apps/ */
 void apps_run(void);
+void liveness_update(
+    void); /* A fault may end before the next periodic check. */
 void apps_disconnect(const struct process *p); /* The process has ended. */
 void apps_note_entry(const struct node *n, uint64_t index, bool has_changes);
 

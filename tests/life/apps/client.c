@@ -13,7 +13,7 @@ static const char token_errors[] =
     PROTO_BAD_TOKEN_TEXT "|" PROTO_OLD_RIGHTS_TEXT "|" PROTO_USER_EMPTY_TEXT;
 /* Lock and Election calls have these texts with the code Unknown. */
 static const char outage_errors[] =
-    "no response|timed out|deadline exceeded|proposal "
+    "no response|canceled|timed out|deadline exceeded|proposal "
     "dropped|" PROTO_NO_LEADER_TEXT "|" PROTO_LEADER_CHANGED_TEXT
     "|" PROTO_STOPPED_TEXT "|" PROTO_LEARNER_TEXT
     "|" PROTO_TOO_MANY_REQUESTS_TEXT;

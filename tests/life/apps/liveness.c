@@ -85,7 +85,7 @@ static void liveness_find_leader(void)
     }
 }
 
-static void liveness_update(void)
+void liveness_update(void)
 {
     uint64_t delays_ms, conditions = liveness_digest_conditions(&delays_ms);
     if (conditions != cluster.conditions) {
