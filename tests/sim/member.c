@@ -455,27 +455,50 @@ void sim_member_stop(struct sim *s, struct sim_member *m)
     release(s, m);
 }
 
+/* False: `to` cannot be reached. *ret_err is its response. */
+static bool sim_member_send_commit(struct sim *s, struct sim_member *m,
+                                   struct sim_member *to, int *ret_err)
+{
+    struct replica *r = m->node.replica;
+    struct raft_message proof;
+    if (!to->alive || to->frozen_until > s->now ||
+        !sim_net_is_up(s, m->place, to->place) ||
+        !raft_give_committed(replica_raft(r), replica_status(r)->commit,
+                             &proof)) {
+        return false;
+    }
+    proof.to = to->id;
+    s->running = to;
+    *ret_err = node_committed_receive(&to->node, &proof);
+    s->running = NULL;
+    return true;
+}
+
+void sim_member_offer_commit(struct sim *s)
+{
+    struct sim_member *m = &s->members[sim_pick(&s->net, s->member_count)];
+    struct sim_member *to = &s->members[sim_pick(&s->net, s->member_count)];
+    int err;
+    if (m != to && m->alive && m->node.replica && to->node.replica &&
+        members_find(&m->node.members, to->id)) {
+        sim_member_send_commit(s, m, to, &err);
+    }
+}
+
 /* Corresponds to removed.c, which uses HTTP. */
 bool sim_member_may_leave(struct sim *s, struct sim_member *m)
 {
     struct node *n = &m->node;
-    struct raft_message proof;
     uint32_t voters = 0, knowing = 0;
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *other = &n->members.list[i];
         struct sim_member *to = sim_member_of_id(s, other->id);
+        int err;
         if (other->is_learner || to == m) {
             continue;
         }
-        if (to->alive && to->frozen_until <= s->now &&
-            sim_net_is_up(s, m->place, to->place) &&
-            raft_give_committed(replica_raft(n->replica),
-                                replica_status(n->replica)->commit, &proof)) {
-            proof.to = to->id;
-            s->running = to;
-            m->knows[to->place] =
-                node_committed_receive(&to->node, &proof) == ERR_REMOVED;
-            s->running = NULL;
+        if (sim_member_send_commit(s, m, to, &err)) {
+            m->knows[to->place] = err == ERR_REMOVED;
         }
         voters++;
         knowing += m->knows[to->place];

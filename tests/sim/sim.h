@@ -378,6 +378,9 @@ uint64_t sim_setting(const char *name);
 struct sim *sim_world(void); /* the current run */
 
 /* member.c */
+/* A random member sends its commit index to another, as a removed one does.
+ * Removals alone would rarely meet a conflicting log. */
+void sim_member_offer_commit(struct sim *s);
 struct sim_member *sim_member_new(struct sim *s);
 void sim_member_bootstrap(struct sim *s, struct sim_member *m,
                           const struct members *all);

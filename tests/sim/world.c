@@ -408,10 +408,11 @@ static void bootstrap(struct sim *s)
     buf_release(&text);
 }
 
+/* Tests name lower seeds, whose runs must stay the same. */
+static const uint64_t first_independent = 1798600000000;
+
 uint64_t sim_setting(const char *name)
 {
-    /* Tests name lower seeds, whose runs must stay the same. */
-    const uint64_t first_independent = 1798600000000;
     struct rng r = {table_hash_u64(table_hash(slice_str(name)), world->seed)};
     return world->seed < first_independent ? world->seed
                                            : rng_below(&r, UINT32_MAX);
@@ -442,8 +443,13 @@ int sim_run(struct sim *s)
         run_slow(s);
     }
     uint64_t storm_end = s->now + s->storm_ms;
+    bool has_offers =
+        s->seed >= first_independent && sim_setting("offers") % 8 == 0;
     while (s->now < storm_end && !s->failure[0]) {
         step(s);
+        if (has_offers) {
+            sim_member_offer_commit(s);
+        }
     }
     if (!s->failure[0]) {
         run_calm(s);
