@@ -289,7 +289,8 @@ REPLACES(kvdb_open);
 int __wrap_kvdb_open(const struct kvdb_config *config, struct kvdb **ret_db)
 {
     struct kvdb_config c = *config;
-    c.no_fsync = true;
+    /* A defragmentation has to sync its rename. */
+    c.no_fsync |= !world.has_apps;
     /* kvdb notes the map of such a store, in place of one that may be gone. */
     c.fatal = c.fatal ? c.fatal : disk_on_store_failure;
     c.no_thread = world.running != NULL;
