@@ -40,6 +40,9 @@ static void admin_compare_hashes(void)
 static void admin_defragment(void)
 {
     app->next.cancel_ms = MAINTENANCE_MS;
+    /* A damaged store is moved aside, even while it is being copied. */
+    app->next.errors =
+        life_has(FAULT_STORE_DAMAGED) ? "input/output error" : NULL;
     CALL(Maintenance, Defragment, pb__defragment);
 }
 

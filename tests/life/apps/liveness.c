@@ -15,9 +15,9 @@ enum {
     SETTLE_MS = 15 * SECOND,
     /* The slowest disk, link and witness each add this many of their delays. */
     SETTLE_DELAYS = 10,
-    /* One moves the leadership off a slow disk, and one ends the use of the
-     * witness. */
-    ELECTIONS_MAX = 2,
+    /* One moves the leadership off a slow disk. The use of the witness may end
+       before that, and again after it if the slow member votes late. */
+    ELECTIONS_MAX = 3,
     LEADERLESS_MS = 15 * SECOND,
 };
 
@@ -106,6 +106,7 @@ uint64_t liveness_serving_ms(const struct process *p)
     const struct process *leader = cluster.leader;
     p = p ? p : leader;
     if (world.now_ms < cluster.settled_ms || leader == NULL || !p->is_alive ||
+        replica_status(leader->node->replica)->transferee ||
         !progress_is_healthy(p->host) || !progress_is_healthy(leader->host) ||
         !progress_is_linked(p->host, leader->host)) {
         return UINT64_MAX;
