@@ -380,7 +380,13 @@ void log_detach(void)
     }
 }
 
+/* exit() joins libuv's thread pool, which aborts on a thread of that pool, and
+ * hangs while one of them waits for a disk. So a server avoids it. */
 _Noreturn void log_exit(void)
 {
+    if (log_writer_is_on()) {
+        log_flush(LOG_FLUSH_MS);
+        _exit(1);
+    }
     exit(1);
 }

@@ -1,6 +1,9 @@
 /* Components of the log, and outputs that block. */
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <uv.h>
 
 #include "../test.h"
 #include "base/buf.h"
@@ -99,9 +102,27 @@ static void a_flood_of_one_warning_is_cut_short(void **state)
     buf_release(&written);
 }
 
+static void fail_fatally(uv_work_t *work)
+{
+    log_fatal("a test of fatal errors");
+}
+
+static void a_fatal_error_in_the_thread_pool_exits_with_1(void **state)
+{
+    int status;
+    if (fork() == 0) {
+        log_detach();
+        uv_queue_work(uv_default_loop(), &(uv_work_t){0}, fail_fatally, NULL);
+        _exit(uv_run(uv_default_loop(), UV_RUN_DEFAULT));
+    }
+    wait(&status);
+    assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_fatal_error_in_the_thread_pool_exits_with_1),
         cmocka_unit_test(components_have_a_level_of_their_own),
         cmocka_unit_test(a_blocked_output_delays_nobody),
         cmocka_unit_test(a_flood_of_one_warning_is_cut_short),
