@@ -53,8 +53,9 @@ struct api_callbacks {
     uint64_t (*connected_ms)(void *ctx, uint64_t member);
     /* A further error for the member's status; NULL: none. May be NULL. */
     char *(*status_error)(void *ctx, struct arena *arena);
-    /* Whether another member is known to run etcd. May be NULL. */
-    bool (*has_etcd)(void *ctx);
+    /* 0: another member runs etcd. ERR_AGAIN: a connected member is still being
+     * identified. ERR_NOT_FOUND otherwise. May be NULL. */
+    int (*find_etcd)(void *ctx);
     /* Whether all members can apply entries of the Auth service. `adds`: the
      * entry adds a user or a role. ERR_AGAIN: not known yet; ERR_UNSUPPORTED:
      * *ret_why names the member. May be NULL. */

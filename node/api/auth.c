@@ -321,10 +321,6 @@ static void propose_token(struct password_job *s)
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
     struct login *l = container_of(s, struct login, job);
     uint8_t prefix[PREFIX_SIZE];
-    if (s->err) {
-        api_fail(s->base.call, ERR_BAD_LOGIN);
-        return;
-    }
     if (RAND_bytes(prefix, sizeof prefix) != 1) {
         api_fail(s->base.call, ERR_IO);
         return;
@@ -332,11 +328,6 @@ static void propose_token(struct password_job *s)
     for (size_t i = 0; i < sizeof prefix; i++) {
         prefix[i] = (uint8_t)letters[prefix[i] % (sizeof letters - 1)];
     }
-    const struct api_config *config = &s->base.api->config;
-    auth_issue_etcd_tokens(
-        apply_auth(config->apply),
-        config->callbacks.has_etcd &&
-            config->callbacks.has_etcd(config->callbacks.ctx));
     struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
@@ -344,6 +335,32 @@ static void propose_token(struct password_job *s)
     api_propose(&l->job.base, ENTRY_AUTHENTICATE, buf_slice(&entry),
                 auth_login_applied);
     buf_release(&entry);
+}
+
+/* etcd and older versions of cofre each accept only their own form of simple
+ * token, so a login waits until the connected members are identified. */
+static bool api_auth_choose_token_form(struct api_call *c)
+{
+    const struct api_callbacks *callbacks = &c->api->config.callbacks;
+    struct auth *auth = apply_auth(c->api->config.apply);
+    int err = callbacks->find_etcd && !auth_signer(auth)
+                  ? callbacks->find_etcd(callbacks->ctx)
+                  : ERR_NOT_FOUND;
+    if (err == ERR_AGAIN) {
+        return false;
+    }
+    auth_issue_etcd_tokens(auth, err == 0);
+    propose_token(container_of(c, struct password_job, base));
+    return true;
+}
+
+static void api_auth_compared(struct password_job *s)
+{
+    if (s->err) {
+        api_fail(s->base.call, ERR_BAD_LOGIN);
+    } else {
+        api_call_poll(&s->base, api_auth_choose_token_form);
+    }
 }
 
 /* Logins are charged to their address, which other tenants may share. */
@@ -376,7 +393,7 @@ static void api_auth_compare(struct api_call *c)
     }
     l->job.hash = arena_printf(grpc_call_arena(c->call), "%.*s", (int)hash.size,
                                (const char *)hash.data);
-    l->job.done = propose_token;
+    l->job.done = api_auth_compared;
     /* Logins take turns by user, since many users may share an address. */
     struct api_tenant *t = api_tenant_get(c->api, l->job.name, true);
     if (api_auth_has_many_logins(c->api, t)) {

@@ -166,7 +166,7 @@ int node_services_start(struct node *n)
                       .forward_promote = node_forward_promote,
                       .connected_ms = api_callbacks_connected_ms,
                       .status_error = node_findings_status_error,
-                      .has_etcd = node_survey_has_etcd,
+                      .find_etcd = node_survey_find_etcd,
                       .check_users = node_survey_check_users,
                       .check_limits = node_survey_check_limits,
                       .peer_entry_memory = node_survey_entry_memory,

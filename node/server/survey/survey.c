@@ -264,15 +264,23 @@ const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
     return node_survey_has(n, refresh) ? survey_make_view(n, arena) : NULL;
 }
 
-bool node_survey_has_etcd(void *ctx)
+int node_survey_find_etcd(void *ctx)
 {
-    const struct node *n = ctx;
+    struct node *n = ctx;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    int err = ERR_NOT_FOUND;
+    survey_update_peers(n, now_ms);
+    survey_ask_those_due(n, now_ms);
     for (uint32_t i = 0; i < n->survey->peer_count; i++) {
-        if (n->survey->peers[i]->program == SURVEY_ETCD) {
-            return true;
+        const struct survey_peer *p = n->survey->peers[i];
+        if (p->program == SURVEY_ETCD) {
+            return 0;
+        }
+        if (p->program == SURVEY_UNKNOWN && survey_is_reachable(p)) {
+            err = ERR_AGAIN;
         }
     }
-    return false;
+    return err;
 }
 
 /* A cluster gets the ID of its history when all members are cofre 0.2 or later.

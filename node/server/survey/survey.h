@@ -15,7 +15,7 @@
 void node_survey_start(struct node *n);
 void node_survey_stop(struct node *n);
 /* The callbacks of `api`. */
-bool node_survey_has_etcd(void *node);
+int node_survey_find_etcd(void *node);
 int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
 uint64_t node_survey_entry_memory(void *node, uint64_t *refresh);
 int node_survey_check_limits(void *node, struct buf *ret_why);

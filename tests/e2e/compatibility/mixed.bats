@@ -349,10 +349,16 @@ move_to() { # program numbers...
     ctl_on 1 auth enable
     is_accepted() { # ISSUER
         local token i
+        wait_for 20 curl -sf "$(node_url "$1")/health"
         token=$(curl -sf "$(node_url "$1")/v3/auth/authenticate" -d '{"name":"root","password":"pw"}' | jq -r .token)
         for i in 1 2; do
-            curl -sf -H "Authorization: $token" "$(node_url "$i")/v3/kv/range" -d '{"key":"eA=="}' || return 1
+            # etcd may reject a token until it has applied the login.
+            wait_for 5 curl -sf -H "Authorization: $token" "$(node_url "$i")/v3/kv/range" -d '{"key":"eA=="}' || return 1
         done
     }
-    for issuer in 1 2; do wait_for 10 is_accepted "$issuer"; done
+    for issuer in 1 2; do is_accepted "$issuer"; done
+    # The first login after a restart comes before the periodic survey of the members.
+    stop_node 2
+    run_member 2
+    is_accepted 2
 }
