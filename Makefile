@@ -67,6 +67,7 @@ $(foreach f,$(FEATURES),$(if $(filter-out $(FEATURES),$(NEEDS_$(f))),$(error fea
 LAYERS := base wire storage consensus state api server features
 
 IN_base := base logfile pki pflag times
+PARTS_base := admission
 
 IN_wire := proto pbjson net http1 httpclient h2 grpc srv s3
 USES_pbjson := proto

@@ -95,14 +95,14 @@ struct api_config {
     struct lessor *lessor;
     struct watch_hub *watch;
     struct apply *apply;
-    struct unread *unread; /* unread responses; NULL: without a limit */
+    struct memory_budget *budget; /* unread responses; NULL: without a limit */
     uint64_t member_id;
     uint64_t quota_bytes; /* 0: no quota */
     uint32_t request_bytes_max;
     uint32_t txn_ops_max;
     /* The work of the writes that may be pending together, in the unit of
      * mvcc_work(). A heavier write is applied alone, or rejected if the member
-     * is strict (base/unread.h). */
+     * is strict (base/admission/memory.h). */
     uint64_t write_work_max;
     bool has_write_limit;  /* The operator has set `write_work_max`. */
     uint64_t memory_bytes; /* the memory of the process; 0: unknown */

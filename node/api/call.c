@@ -253,7 +253,7 @@ void api_applying(struct api *a, const struct raft_entry *e,
             p->done == api_call_proposal_done
                 ? container_of(p, struct api_call, proposal)
                 : NULL;
-        out->body.max = api_body_bytes_max(a->config.unread,
+        out->body.max = api_body_bytes_max(a->config.budget,
                                            c ? c->reserved.response_bytes : 0);
     }
     if (p && p->done == api_call_proposal_done) {

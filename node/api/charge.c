@@ -32,11 +32,11 @@ static void api_charge_add(struct grpc_call *call, uint64_t bytes)
 static uint64_t api_charge_budget(const struct api *a,
                                   const struct api_tenant *t, bool is_small)
 {
-    uint64_t max = (uint64_t)a->config.unread->max;
+    uint64_t max = (uint64_t)a->config.budget->share;
     if (a->tenants.call_bytes > 2 * max) {
         max /= CROWDED_DIVISOR;
     } else if (t->call_bytes > max / CROWDED_DIVISOR &&
-               unread_is_full(a->config.unread)) {
+               unread_is_full(a->config.budget)) {
         max /= is_small ? FULL_DIVISOR : CROWDED_DIVISOR;
     }
     return max + (is_small ? max / 2 : 0);
@@ -49,22 +49,22 @@ static bool api_charge_fits(struct grpc_call *call, uint64_t bytes)
     const struct api_tenant *t = charge->account;
     bool is_small = charge->bytes + bytes <= SMALL_CALL_BYTES;
     uint64_t own = t->call_bytes - charge->bytes;
-    enum unread_use use = grpc_call_method(call)->kind == GRPC_BIDI_STREAM
-                              ? UNREAD_LASTING
-                          : is_small ? UNREAD_SMALL_REQUEST
-                                     : UNREAD_LARGE_REQUEST;
+    enum memory_use use = grpc_call_method(call)->kind == GRPC_BIDI_STREAM
+                              ? MEMORY_LASTING
+                          : is_small ? MEMORY_SMALL_REQUEST
+                                     : MEMORY_LARGE_REQUEST;
     /* Without budgets, the large calls of many tenants can add up. */
     uint64_t used = is_small || api_is_strict(a)
                         ? own
                         : a->tenants.call_bytes - charge->bytes;
-    return unread_allows(a->config.unread, use, used,
+    return memory_allows(a->config.budget, use, used,
                          own <= api_charge_budget(a, t, is_small));
 }
 
 int api_charge(struct grpc_call *call, uint64_t bytes)
 {
     struct api *a = api_of(call);
-    uint64_t max = a->config.unread ? (uint64_t)a->config.unread->max : 0;
+    uint64_t max = a->config.budget ? (uint64_t)a->config.budget->share : 0;
     if (max && a->tenants.call_bytes > max / CROWDED_DIVISOR &&
         !api_charge_fits(call, bytes)) {
         const struct api_tenant *t = api_charged_tenant(call);

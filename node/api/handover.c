@@ -89,7 +89,7 @@ static bool api_handover_work(struct grpc_call *call, void *ctx)
         if (err) { /* not api_fail(): only the loop may access struct api */
             struct api_status status = api_status_of(err);
             if (err == ERR_TOO_LARGE) {
-                unread_refuse(r->parts.unread, REFUSAL_MEMORY, slice_str(""),
+                memory_refuse(r->parts.budget, REFUSAL_MEMORY, slice_str(""),
                               status.text);
             }
             grpc_finish(call, status.code, status.text);
@@ -116,7 +116,7 @@ static struct mvcc_view *api_handover_new_view(struct api *a,
         .span_count = r->count,
         .revision = r->jobs[0].range.revision,
         .thread = (uint32_t)grpc_call_thread(call),
-        .unread = a->config.unread,
+        .budget = a->config.budget,
     };
     bool is_worthwhile = !r->is_txn;
     for (size_t i = 0; i < r->count; i++) {
@@ -153,7 +153,7 @@ bool api_hand_over(struct api *a, struct grpc_call *call, struct api_ranges *r,
     for (size_t i = 0; i < r->count; i++) {
         r->jobs[i].is_store_pinned = true;
     }
-    *r = (struct api_ranges){.parts.unread = r->parts.unread,
+    *r = (struct api_ranges){.parts.budget = r->parts.budget,
                              .is_txn = r->is_txn};
     grpc_call_hand_over(call, api_handover_work, again, w);
     return true;

@@ -80,7 +80,7 @@ static bool api_history_offload(struct api_wait *w)
         return true;
     }
     h->view =
-        mvcc_view_of_history(*a->mvcc, &h->arena, thread, a->config.unread);
+        mvcc_view_of_history(*a->mvcc, &h->arena, thread, a->config.budget);
     if (h->view) {
         h->offload = watch_offload_new(s->state, mvcc_view_peek(h->view),
                                        BEHIND_MIN, api_history_emit, h);

@@ -5,9 +5,9 @@
 #include <stdatomic.h>
 
 #include "api.h"
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "base/idmap.h"
-#include "base/unread.h"
 #include "compactor.h"
 #include "parts.h"
 #include "proto/health.pb-c.h"
@@ -259,7 +259,7 @@ struct api_stream {
     struct grpc_call *call;
     bool has_leader; /* end the stream without a leader */
     /* Watch: responses sent since the queue exceeded its limit. */
-    uint32_t unread;
+    uint32_t blocked_count;
     struct api_history *history; /* Watch: see history.c; NULL until needed */
     void *state;                 /* private to the service */
     /* Only for streams that return keys: their user, and a function that ends
@@ -423,7 +423,7 @@ static inline bool
 api_stream_takes_events(struct api_stream *s,
                         void (*drained)(struct grpc_call *call))
 {
-    bool has_room = unread_has_room(s->api->config.unread);
+    bool has_room = unread_has_room(s->api->config.budget);
     if (grpc_call_queued(s->call) <=
         (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
         return true;

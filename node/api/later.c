@@ -74,7 +74,7 @@ static bool run_first_slice(struct list *jobs, size_t others)
 
 bool api_view_has_expired(const struct api *a, const struct api_wait *w)
 {
-    return w->view_ms && unread_view_has_expired(a->config.unread,
+    return w->view_ms && memory_view_has_expired(a->config.budget,
                                                  api_now_ms(a) - w->view_ms);
 }
 
@@ -83,9 +83,9 @@ bool api_view_has_expired(const struct api *a, const struct api_wait *w)
  * tenants if only the first may grow. */
 static void api_later_check_reads(struct api *a, bool has_room)
 {
-    bool is_short = !unread_may_begin(a->config.unread);
+    bool is_short = !memory_admits_read(a->config.budget);
     if (list_empty(&a->reads) ||
-        !(is_short || unread_views_expire(a->config.unread))) {
+        !(is_short || memory_views_expire(a->config.budget))) {
         return;
     }
     const void *first = api_later_owner_of(a->reads.next);
@@ -114,13 +114,13 @@ void api_later_fire(void *ctx)
     bool more = api_turns_give(a);
     more |= run_first_slice(&a->slices, SIZE_MAX);
     more |= run_first_slice(&a->offloads, SIZE_MAX);
-    bool has_room = unread_has_room(a->config.unread);
+    bool has_room = unread_has_room(a->config.budget);
     /* A loop without pauses would delay the small requests of other tenants. */
     bool is_paced = a->room && a->pressure == API_CROWDED;
     if (has_room && (!is_paced || api_clock_ms(a) >= a->next_slice_ms)) {
         /* Short of memory, only one response grows. */
         size_t others =
-            unread_may_begin(a->config.unread) ? API_READS_OPEN_MAX - 1 : 0;
+            memory_admits_read(a->config.budget) ? API_READS_OPEN_MAX - 1 : 0;
         more |= run_first_slice(&a->reads, others) && !is_paced;
         a->next_slice_ms = is_paced ? api_clock_ms(a) + 1 : 0;
     }
@@ -133,12 +133,12 @@ void api_later_fire(void *ctx)
     bool waits = !list_empty(&a->reads) || needs_memory ||
                  (!has_room && watch_wants_catch_up(a->config.watch));
     if (waits && !has_room) {
-        unread_note_wait(a->config.unread);
+        memory_note_wait(a->config.budget);
     }
-    more |= needs_memory && !is_paced && unread_may_begin(a->config.unread);
+    more |= needs_memory && !is_paced && memory_admits_read(a->config.budget);
     if (more) {
         api_later(a);
     } else if (a->room && waits) {
-        timer_start(a->room, is_paced ? 1 : UNREAD_RETRY_MS, 0);
+        timer_start(a->room, is_paced ? 1 : ADMIT_RETRY_MS, 0);
     }
 }

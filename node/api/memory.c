@@ -11,27 +11,27 @@ enum {
     WRITE_PATH_BYTES_MAX = 80 << 20,
 };
 
-enum unread_verdict api_memory_request(struct api *a, uint64_t bytes)
+enum memory_verdict api_memory_request(struct api *a, uint64_t bytes)
 {
-    return unread_request(a->config.unread, bytes,
+    return memory_request(a->config.budget, bytes,
                           (int64_t)mvcc_flushing_bytes(*a->mvcc));
 }
 
 uint64_t api_entry_memory_max(const struct api *a)
 {
-    const struct unread *u = a->config.unread;
+    const struct memory_budget *u = a->config.budget;
     if (u == NULL || u->measure == NULL) {
         return 0;
     }
     /* Asking for most of the memory makes a large process return what it has
      * freed. */
-    int64_t bytes = u->measure(5 * u->max) + unread_total(u) + u->begun +
+    int64_t bytes = u->measure(5 * u->share) + memory_unread(u) + u->begun +
                     (int64_t)mvcc_flushing_bytes(*a->mvcc);
     /* Watches and connections leave an eighth, including the reserve. */
-    return (uint64_t)(bytes > u->max ? bytes : u->max);
+    return (uint64_t)(bytes > u->share ? bytes : u->share);
 }
 
-enum unread_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
+enum memory_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
                                          uint64_t *refresh)
 {
     const struct api_callbacks *c = &a->config.callbacks;
@@ -39,21 +39,21 @@ enum unread_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
     if (c->peer_entry_memory == NULL ||
         (bytes <= a->config.memory_bytes / 8 &&
          bytes <= c->peer_entry_memory(c->ctx, NULL))) {
-        return UNREAD_FITS;
+        return MEMORY_FITS;
     }
     uint64_t most = c->peer_entry_memory(c->ctx, refresh);
-    return most == 0       ? UNREAD_WAIT
-           : bytes <= most ? UNREAD_FITS
-                           : UNREAD_TOO_LARGE;
+    return most == 0       ? MEMORY_WAIT
+           : bytes <= most ? MEMORY_FITS
+                           : MEMORY_TOO_LARGE;
 }
 
 void api_memory_promise(struct api *a, int64_t bytes)
 {
     struct api_writes *all = &a->writes;
     all->memory += (uint64_t)bytes;
-    if (a->config.unread) {
+    if (a->config.budget) {
         /* The next entry may be one of this member's writes. */
-        a->config.unread->promised =
+        a->config.budget->promised =
             (int64_t)(all->memory > all->next.memory ? all->memory
                                                      : all->next.memory);
     }
@@ -94,20 +94,20 @@ static uint64_t api_memory_of_next_entry(struct api *a)
  * free memory. */
 bool api_can_apply(struct api *a)
 {
-    const struct unread *u = a->config.unread;
-    if (u == NULL || u->max == 0 || *a->mvcc == NULL) {
+    const struct memory_budget *u = a->config.budget;
+    if (u == NULL || u->share == 0 || *a->mvcc == NULL) {
         return true;
     }
     bool must_flush =
-        u->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)u->max;
-    bool is_at_risk = must_flush || unread_total(u) > u->max;
+        u->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)u->share;
+    bool is_at_risk = must_flush || memory_unread(u) > u->share;
     if (!is_at_risk && a->writes.next.index == 0) {
         return true;
     }
     a->writes.next.memory = is_at_risk ? api_memory_of_next_entry(a) : 0;
     a->writes.next.index = is_at_risk ? a->writes.next.index : 0;
     api_memory_promise(a, 0);
-    return a->writes.next.memory <= UNREAD_LARGE_BYTES ||
+    return a->writes.next.memory <= ADMIT_LARGE_BYTES ||
            (!unread_is_critical(u) &&
-            (!must_flush || unread_free_bytes(u, u->max) >= u->max));
+            (!must_flush || memory_reclaim(u, u->share) >= u->share));
 }

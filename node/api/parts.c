@@ -70,11 +70,12 @@ int api_parts_add(struct api_parts *p, struct buf *body)
 int api_parts_count(struct api_parts *p, size_t other_bytes)
 {
     size_t bytes = p->size + other_bytes;
-    unread_count_read(p->unread, (int64_t)bytes - (int64_t)p->unread_bytes);
+    unread_count_read(p->budget, (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
-    return bytes > API_RESPONSE_BYTES_MIN && unread_left(p->unread) < 0 &&
-                   (unread_is_strict(p->unread) ||
-                    unread_free_bytes(p->unread, 0) < 0)
+    return bytes > API_RESPONSE_BYTES_MIN &&
+                   memory_for_responses(p->budget) < 0 &&
+                   (memory_is_strict(p->budget) ||
+                    memory_reclaim(p->budget, 0) < 0)
                ? ERR_TOO_LARGE
                : 0;
 }
@@ -84,15 +85,15 @@ int api_parts_charge(struct api_parts *p, struct grpc_call *call,
 {
     size_t more =
         p->unread_bytes > *charged_bytes ? p->unread_bytes - *charged_bytes : 0;
-    unread_count_read(p->unread, -(int64_t)p->unread_bytes);
+    unread_count_read(p->budget, -(int64_t)p->unread_bytes);
     p->unread_bytes = 0;
     *charged_bytes += more;
     return more ? api_charge(call, more) : 0;
 }
 
-size_t api_body_bytes_max(const struct unread *u, uint64_t promised)
+size_t api_body_bytes_max(const struct memory_budget *u, uint64_t promised)
 {
-    int64_t half = unread_left(u) / 2;
+    int64_t half = memory_for_responses(u) / 2;
     uint64_t bytes =
         promised + (half < API_RESPONSE_BYTES_MIN ? API_RESPONSE_BYTES_MIN
                                                   : (uint64_t)half);
@@ -161,6 +162,6 @@ void api_parts_release(struct api_parts *p)
         bytes_unref(p->items[i]);
     }
     free(p->items);
-    unread_count_read(p->unread, -(int64_t)p->unread_bytes);
-    *p = (struct api_parts){.unread = p->unread};
+    unread_count_read(p->budget, -(int64_t)p->unread_bytes);
+    *p = (struct api_parts){.budget = p->budget};
 }

@@ -3,7 +3,7 @@
 #define API_PARTS_H
 
 #include "apply/apply.h"
-#include "base/unread.h"
+#include "base/admission/memory.h"
 #include "grpc/grpc.h"
 
 struct api;
@@ -12,10 +12,11 @@ struct api;
 struct api_parts {
     struct bytes **items;
     size_t count, capacity;
-    size_t size;           /* total bytes */
-    struct unread *unread; /* counts the memory of the unfinished response */
-    bool is_paced;         /* a slice has only one step */
-    size_t unread_bytes;   /* counted there */
+    size_t size; /* total bytes */
+    struct memory_budget
+        *budget;         /* counts the memory of the unfinished response */
+    bool is_paced;       /* a slice has only one step */
+    size_t unread_bytes; /* counted there */
 };
 
 /* Starts a response in `body`. The first API_BODY_ROOM bytes become the header
@@ -50,7 +51,7 @@ int api_parts_charge(struct api_parts *p, struct grpc_call *call,
                      size_t *charged_bytes);
 /* The limit of a response that is made in one buffer, and then copied.
  * `promised` bytes have been set aside for it. */
-size_t api_body_bytes_max(const struct unread *u, uint64_t promised);
+size_t api_body_bytes_max(const struct memory_budget *u, uint64_t promised);
 void api_parts_release(struct api_parts *p);
 /* Sends header, parts and body as the response of a unary call.
  * ERR_TOO_LARGE. */

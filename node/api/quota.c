@@ -70,8 +70,8 @@ void api_quota_tick(struct api *a)
         a->growing_until_ms = api_now_ms(a) + GROWING_MS;
     }
     a->file_bytes = stats.file_bytes;
-    if (a->config.unread) {
-        atomic_store(&a->config.unread->views_expire,
+    if (a->config.budget) {
+        atomic_store(&a->config.budget->views_expire,
                      api_quota_has_tenants(a) && a->config.quota_bytes &&
                          stats.file_bytes - stats.used_bytes >
                              a->config.quota_bytes / 4);

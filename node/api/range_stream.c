@@ -165,7 +165,7 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
     }
     if (!s->is_read) {
         /* Memory may have been freed while the stream waited. */
-        size_t max = api_body_bytes_max(s->parts.unread, 0);
+        size_t max = api_body_bytes_max(s->parts.budget, 0);
         s->sorted.max = max > s->sorted.max ? max : s->sorted.max;
         err = apply_range_step(m, &s->job, &s->sorted);
         s->is_read = err == 0 && s->job.done;
@@ -253,8 +253,8 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 {
     int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
-    unread_count_used(s->parts.unread, bytes - s->paused_bytes);
-    unread_count_read(s->parts.unread, s->paused_bytes - bytes);
+    unread_count_used(s->parts.budget, bytes - s->paused_bytes);
+    unread_count_read(s->parts.budget, s->paused_bytes - bytes);
     s->paused_bytes = bytes;
 }
 
@@ -389,7 +389,7 @@ static struct mvcc_view *range_stream_new_view(struct range_stream *s,
         .revision = s->job.range.revision,
         .thread = thread,
         .resume_key = &s->until,
-        .unread = s->api->config.unread,
+        .budget = s->api->config.budget,
     };
     return mvcc_check_revision(m, of.revision) == 0
                ? mvcc_view_new(m, &s->view_arena, &of)
@@ -507,7 +507,7 @@ static bool range_stream_may_be_small(const struct range_stream *s)
 /* Takes the memory for the next slice. False: the allowance is used up. */
 static bool range_stream_take_room(struct range_stream *s)
 {
-    bool is_short = !unread_may_begin(s->api->config.unread);
+    bool is_short = !memory_admits_read(s->api->config.budget);
     s->is_small = is_short && range_stream_may_be_small(s);
     bool has_room =
         s->is_small
@@ -628,7 +628,7 @@ static struct range_stream *range_stream_new(struct api_stream *stream,
     struct api *a = stream->api;
     s->api = a;
     s->call = stream->call;
-    s->parts.unread = a->config.unread;
+    s->parts.budget = a->config.budget;
     s->meter = grpc_call_meter(s->call);
     s->range = *range;
     s->is_sorted = !range->count_only &&

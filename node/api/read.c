@@ -113,7 +113,7 @@ int api_view_on_loop(struct api *a, const struct apply_range_job *job,
         .span_count = 1,
         .revision = job->range.revision,
         .thread = KVDB_THREAD_LOOP,
-        .unread = a->config.unread,
+        .budget = a->config.budget,
     };
     int err = mvcc_check_revision(*a->mvcc, of.revision);
     if (err == 0) {
@@ -207,7 +207,7 @@ static void api_read_finish(struct read_call *r, int err)
     struct api_parts parts = r->ranges.parts;
     struct buf own = r->base.out.body;
     struct buf *body = r->ranges.body == &a->scratch ? &a->scratch : &own;
-    r->ranges.parts = (struct api_parts){.unread = parts.unread};
+    r->ranges.parts = (struct api_parts){.budget = parts.budget};
     buf_init(&r->base.out.body, own.max);
     api_read_release(&r->base);
     err = err ? err : api_parts_respond(&parts, body, a, call, revision);
@@ -221,9 +221,9 @@ static void api_read_finish(struct read_call *r, int err)
 /* The gateway converts a response in one step, which delays other tenants. */
 static bool api_read_exceeds_http_budget(const struct read_call *r)
 {
-    const struct unread *u = r->ranges.parts.unread;
-    return grpc_call_is_local(r->base.call) && u && u->max &&
-           unread_is_strict(u) && r->ranges.parts.size > (uint64_t)u->max / 2;
+    const struct memory_budget *u = r->ranges.parts.budget;
+    return grpc_call_is_local(r->base.call) && u && u->share &&
+           memory_is_strict(u) && r->ranges.parts.size > (uint64_t)u->share / 2;
 }
 
 /* True: the call has its response, waits for memory, or an I/O thread has taken
@@ -395,7 +395,7 @@ static void api_read_serve(struct api_call *c)
 static void api_read_begin(struct api_call *c)
 {
     struct read_call *r = container_of(c, struct read_call, base);
-    r->is_rationed = !unread_may_begin(c->api->config.unread);
+    r->is_rationed = !memory_admits_read(c->api->config.budget);
     api_read_serve(c);
 }
 
@@ -458,7 +458,7 @@ static struct read_call *api_read_call_new(struct grpc_call *call)
 {
     struct read_call *r = api_call_new_sized(call, sizeof *r);
     r->base.release = api_read_release;
-    r->ranges.parts.unread = r->base.api->config.unread;
+    r->ranges.parts.budget = r->base.api->config.budget;
     return r;
 }
 

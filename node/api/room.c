@@ -1,10 +1,10 @@
 /*
  * Room for responses, and for the work of reads in one pass of the loop.
  *
- * While unread responses exceed their limit (base/unread.h), large ones wait.
- * The clients that cause this must not stop the others, so small responses are
- * still made, and each tenant has an allowance for responses that it has not
- * read yet.
+ * While unread responses exceed their limit (base/admission/memory.h), large
+ * ones wait. The clients that cause this must not stop the others, so small
+ * responses are still made, and each tenant has an allowance for responses that
+ * it has not read yet.
  */
 #include "internal.h"
 
@@ -62,7 +62,7 @@ bool api_room_in_pass(const struct api *a)
 
 static uint64_t api_room_allowance(const struct api *a)
 {
-    int64_t share = unread_left(a->config.unread) / ALLOWANCE_DIVISOR;
+    int64_t share = memory_for_responses(a->config.budget) / ALLOWANCE_DIVISOR;
     return share > API_RESPONSE_BYTES_MIN ? (uint64_t)share
                                           : API_RESPONSE_BYTES_MIN;
 }
@@ -93,9 +93,9 @@ bool api_room_take(struct grpc_call *call, uint64_t bytes)
     struct api *a = api_of(call);
     struct grpc_charge *charge = grpc_call_charge(call);
     struct api_tenant *t = charge->account;
-    const struct unread *u = a->config.unread;
-    if (bytes == 0 || unread_may_begin(u) ||
-        (bytes <= API_ROOM_SMALL_BYTES && unread_left(u) > 0)) {
+    const struct memory_budget *u = a->config.budget;
+    if (bytes == 0 || memory_admits_read(u) ||
+        (bytes <= API_ROOM_SMALL_BYTES && memory_for_responses(u) > 0)) {
         bytes = 0;
     } else if (api_room_held(a, t) - charge->response_bytes + bytes >
                api_room_allowance(a)) {
@@ -151,8 +151,8 @@ void api_room_release(struct api *a, const struct grpc_charge *charge)
         return;
     }
     t->response_bytes -= charge->response_bytes;
-    const struct unread *u = a->config.unread;
-    if (unread_is_tight(u) || unread_left(u) <= 0) {
+    const struct memory_budget *u = a->config.budget;
+    if (unread_is_tight(u) || memory_for_responses(u) <= 0) {
         api_room_count_http(a, &t->http_until_ms,
                             charge->local_bytes < charge->response_bytes
                                 ? charge->local_bytes
@@ -168,18 +168,18 @@ static void api_room_report(struct api *a, const struct watch_stats *watches)
 {
     int64_t delta = *a->mvcc ? (int64_t)mvcc_delta_bytes(*a->mvcc) : 0;
     /* A slow flush alone must not make requests fail. */
-    int64_t most = a->config.unread->max;
+    int64_t most = a->config.budget->share;
     bool is_short = delta >= most / 4 && delta && !api_is_strict(a) &&
                     mvcc_flushing_bytes(*a->mvcc) &&
-                    unread_is_full(a->config.unread);
+                    unread_is_full(a->config.budget);
     api_lag_set_own(a, most && (delta >= most || is_short));
     int64_t bytes =
         (delta < most ? delta : most) +
         (int64_t)(a->tenants.call_bytes + watch_memory_bytes(watches));
     int64_t more = bytes - a->passes.reported_bytes;
-    if (more > UNREAD_REPORT_BYTES || more < -UNREAD_REPORT_BYTES) {
+    if (more > ADMIT_SMALL_BYTES || more < -ADMIT_SMALL_BYTES) {
         a->passes.reported_bytes = bytes;
-        unread_count_others(a->config.unread, more);
+        unread_count_others(a->config.budget, more);
         api_write_wake(a);
     }
 }
@@ -197,10 +197,10 @@ void api_room_end_pass(struct pass_hook *h)
     p->began = p->reads_began = work;
     a->tenants.has_stats = false;
     watch_renew(a->config.watch);
-    if (a->config.unread) {
+    if (a->config.budget) {
         api_room_report(a, &watches);
     }
-    if (p->is_short && unread_may_begin(a->config.unread)) {
+    if (p->is_short && memory_admits_read(a->config.budget)) {
         p->is_short = false;
         api_write_wake(a);
     }

@@ -107,7 +107,7 @@ struct api_status api_status_now(const struct grpc_call *call, int err)
                      : reason;
     }
     if (reason != REFUSAL_REASONS) {
-        unread_refuse(a->config.unread, reason, grpc_call_address(call),
+        memory_refuse(a->config.budget, reason, grpc_call_address(call),
                       s.text);
     }
     return s;

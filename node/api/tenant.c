@@ -34,12 +34,12 @@ static void api_tenant_unref(struct api_tenant *t)
 
 bool api_is_strict(const struct api *a)
 {
-    return unread_is_strict(a->config.unread);
+    return memory_is_strict(a->config.budget);
 }
 
 void api_tenants_follow_limits(struct api *a)
 {
-    struct unread *u = a->config.unread;
+    struct memory_budget *u = a->config.budget;
     bool has_limits =
         a->config.has_write_limit || limits_exist(a->tenants.limits);
     if (u && u->has_limits != has_limits) {

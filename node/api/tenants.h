@@ -165,7 +165,8 @@ struct api_tenants {
 /* ---- tenant.c ---- */
 void api_tenants_init(struct api *a);
 void api_tenants_release(struct api *a);
-/* Whether fixed budgets of memory and time apply; see base/unread.h. */
+/* Whether fixed budgets of memory and time apply; see base/admission/memory.h.
+ */
 bool api_is_strict(const struct api *a);
 /* Call when the limits may have changed. */
 void api_tenants_follow_limits(struct api *a);
@@ -230,10 +231,10 @@ uint64_t api_write_light_work(const struct api *a);
 
 /* ---- memory.c ---- */
 /* Whether a write that needs this much memory can be proposed. */
-enum unread_verdict api_memory_request(struct api *a, uint64_t bytes);
+enum memory_verdict api_memory_request(struct api *a, uint64_t bytes);
 /* Whether the other members can apply changes of this size. *refresh is 0 at
  * first, and is kept while the write waits for their reports. */
-enum unread_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
+enum memory_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
                                          uint64_t *refresh);
 /* Keeps reads from taking the memory of a proposed write; negative: releases
  * it. */

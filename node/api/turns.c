@@ -163,7 +163,8 @@ static void api_turns_give_allowances(struct api *a)
         const struct api_queue *q = &t->queues[API_NEEDS_ALLOWANCE];
         if (q->rest_count == 0 && list_empty(&q->waits)) {
             list_remove(first);
-        } else if (q->rest_count == 0 && !unread_may_begin(a->config.unread) &&
+        } else if (q->rest_count == 0 &&
+                   !memory_admits_read(a->config.budget) &&
                    !api_room_has_half(a, t)) {
             list_remove(first);
             list_append(queues, first);
@@ -211,7 +212,7 @@ bool api_turns_give(struct api *a)
     /* One read of each kind begins in any case, so none of them starves. Reads
      * that wait for memory go first, before new reads take that memory. */
     for (int i = 0; i < MEMORY_TURNS_MAX && (i == 0 || api_room_in_pass(a)) &&
-                    unread_may_begin(a->config.unread) &&
+                    memory_admits_read(a->config.budget) &&
                     api_turn_give(a, API_NEEDS_MEMORY);
          i++) {
     }

@@ -8,7 +8,7 @@
 void api_watch_drained(struct grpc_call *call)
 {
     struct api_stream *s = grpc_call_ctx(call);
-    s->unread = 0;
+    s->blocked_count = 0;
     if (s->state) {
         watch_stream_resume(s->state);
         api_catch_up(s);
@@ -45,7 +45,7 @@ static bool api_watch_emit(void *ctx, const struct watch_response *r)
         api_tenant_cancel_watch(s);
     }
     bool has_room = api_stream_takes_events(s, api_watch_drained);
-    s->unread += !has_room;
+    s->blocked_count += !has_room;
     return has_room;
 }
 
@@ -113,16 +113,16 @@ static int api_watch_authorize(struct api_stream *s,
 
 int api_watch_check_size(const struct api *a, size_t size)
 {
-    struct unread *u = a->config.unread;
+    struct memory_budget *u = a->config.budget;
     struct watch_stats stats;
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */
-    if (size > WATCH_SHORT_BYTES_MAX && u && unread_is_strict(u) &&
-        (stats.long_key_bytes + size > (uint64_t)u->max / 2 ||
+    if (size > WATCH_SHORT_BYTES_MAX && u && memory_is_strict(u) &&
+        (stats.long_key_bytes + size > (uint64_t)u->share / 2 ||
          unread_is_full(u))) {
         return API_WATCH_KEYS_TOO_LARGE;
     }
-    return unread_allows(u, UNREAD_LASTING, watch_memory_bytes(&stats), true)
+    return memory_allows(u, MEMORY_LASTING, watch_memory_bytes(&stats), true)
                ? 0
                : API_NO_MEMORY;
 }
@@ -211,9 +211,9 @@ void api_watch(struct grpc_call *call, struct slice message)
         return;
     }
     api_tenant_count_watches(s);
-    if (s->unread > API_WATCH_UNREAD_MAX) {
+    if (s->blocked_count > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
-    } else if (!unread_has_room(s->api->config.unread) &&
+    } else if (!unread_has_room(s->api->config.budget) &&
                grpc_call_queued(call) > API_SHORT_QUEUE_BYTES) {
         grpc_call_on_drain(call, API_SHORT_QUEUE_BYTES, api_watch_drained);
         grpc_call_hold(call);

@@ -259,17 +259,17 @@ static int api_write_check_depth(struct api *a, uint32_t depth)
  * more than a node has while it is otherwise idle. */
 static bool api_write_is_in_budget(const struct api *a, uint64_t bytes)
 {
-    const struct unread *u = a->config.unread;
+    const struct memory_budget *u = a->config.budget;
     uint64_t all = a->writes.work + bytes;
     if (u == NULL || !api_is_strict(a) ||
         all <= a->config.write_work_max / UNWEIGHED_DIVISOR) {
         return true;
     }
     /* The total has the delta only up to the limit; see room.c. */
-    int64_t uncounted = (int64_t)mvcc_delta_bytes(*a->mvcc) - u->max;
+    int64_t uncounted = (int64_t)mvcc_delta_bytes(*a->mvcc) - u->share;
     int64_t spare = unread_spare(u) - (uncounted > 0 ? uncounted : 0);
     return spare >= (int64_t)all ||
-           spare >= (UNREAD_CEILING_FACTOR - 1) * u->max;
+           spare >= (UNREAD_CEILING_FACTOR - 1) * u->share;
 }
 
 /* A write that has waited half of its time for this member's disk passes if
@@ -277,18 +277,18 @@ static bool api_write_is_in_budget(const struct api *a, uint64_t bytes)
 static bool api_write_waits_for_disk(const struct api_queued_write *q)
 {
     const struct api *a = q->call->api;
-    const struct unread *u = a->config.unread;
+    const struct memory_budget *u = a->config.budget;
     return !api_lag_allows_work(a, q->tenant, q->work) &&
            (api_is_strict(a) || a->writes.peer_flush_lag ||
             api_now_ms(a) + a->config.request_timeout_ms / 2 < q->refuse_ms ||
-            unread_spare(u) < 2 * u->max + (int64_t)q->memory);
+            unread_spare(u) < 2 * u->share + (int64_t)q->memory);
 }
 
-static enum unread_verdict api_write_request_memory(struct api_queued_write *q)
+static enum memory_verdict api_write_request_memory(struct api_queued_write *q)
 {
     struct api *a = q->call->api;
-    enum unread_verdict own = api_memory_request(a, q->memory);
-    return own == UNREAD_FITS
+    enum memory_verdict own = api_memory_request(a, q->memory);
+    return own == MEMORY_FITS
                ? api_memory_ask_peers(a, q->memory - q->response_bytes,
                                       &q->refresh)
                : own;
@@ -345,11 +345,11 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     /* The copies of the request fit into what charge.c has left free. */
     q->memory =
         (q->write.revoked_lease ? q->shape.memory : 0) + g->memory + g->bytes;
-    enum unread_verdict verdict = api_write_request_memory(q);
-    if (verdict == UNREAD_TOO_LARGE) {
+    enum memory_verdict verdict = api_write_request_memory(q);
+    if (verdict == MEMORY_TOO_LARGE) {
         return api_write_reject(q, API_WRITE_TOO_LARGE);
     }
-    if (verdict == UNREAD_WAIT || api_write_waits_for_disk(q)) {
+    if (verdict == MEMORY_WAIT || api_write_waits_for_disk(q)) {
         return api_write_hold(q);
     }
     bool has_memory = api_write_is_in_budget(a, work + g->bytes);
@@ -359,7 +359,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
                  has_memory);
     if (!fits || !api_room_take(c->call, g->bytes + unseen)) {
         if (fits || !has_memory) {
-            unread_note_wait(a->config.unread);
+            memory_note_wait(a->config.budget);
         }
         return api_write_wait(q);
     }
@@ -456,7 +456,7 @@ void api_write(struct api_call *c, const struct apply_write *write,
         !api_lag_exists(a) &&
         a->writes.work + worst <=
             a->config.write_work_max / UNWEIGHED_DIVISOR &&
-        (shape.value_count == 0 || unread_may_begin(a->config.unread))) {
+        (shape.value_count == 0 || memory_admits_read(a->config.budget))) {
         api_write_propose(c, t, w, &shape, worst, proceed);
     } else if (w->message.size > a->config.request_bytes_max ||
                api_write_is_denied(c, w)) {
@@ -498,7 +498,7 @@ void api_write_tick(struct api *a)
         }
         struct api_queued_write *q =
             list_empty(held) ? NULL : api_write_first(held);
-        if (q && api_write_request_memory(q) != UNREAD_WAIT &&
+        if (q && api_write_request_memory(q) != MEMORY_WAIT &&
             !api_write_waits_for_disk(q)) {
             api_write_requeue(a, t);
             api_write_wake(a);

@@ -14,7 +14,8 @@ struct bytes {
     atomic_uint refs;
     /* Bytes; sizes from the network are limited far below 4 GiB. */
     uint32_t size;
-    atomic_uint queues; /* references in output queues; see unread_share() */
+    atomic_uint
+        queues; /* references in output queues; see memory_count_shared() */
     uint8_t data[];
 };
 

@@ -112,7 +112,7 @@ struct auth *node_auth(const struct node *n);
 const struct limits *node_limits(const struct node *n);
 struct api *node_api(const struct node *n);
 struct grpc_server *node_grpc(const struct node *n);
-struct unread *node_unread(struct node *n);
+struct memory_budget *node_memory_budget(struct node *n);
 
 /* Up to the last applied entry; valid until the next one is applied. */
 const struct lineage *node_lineage(struct node *n);

@@ -153,7 +153,7 @@ int node_admin_start(struct node *n)
                 .serve = admin_callbacks_serve,
                 .ctx = n,
             },
-        .unread = &n->unread,
+        .budget = &n->budget,
         .memory_bytes = machine_memory_bytes(),
         .cors = c->cors,
         .host_whitelist = c->host_whitelist,

@@ -123,12 +123,12 @@ static uint64_t api_callbacks_write_work_max(const struct config *c)
 int node_services_start(struct node *n)
 {
     node_seed_request_ids(n);
-    unread_init(&n->unread);
+    process_budget_init(&n->budget);
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
         .work_max = API_PASS_WORK_MAX,
-        .unread = &n->unread,
+        .budget = &n->budget,
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,
         .seed = loop_now_ns(n->loop),
@@ -159,7 +159,7 @@ int node_services_start(struct node *n)
         .lease_checkpoints = n->config->gates & GATE_LEASE_CHECKPOINT,
         .compact_period_ms = n->config->compact_period_ms,
         .compact_revisions = n->config->compact_revisions,
-        .unread = &n->unread,
+        .budget = &n->budget,
         .callbacks = {.forward_keepalive = node_forward_keepalive,
                       .forward_timetolive = node_forward_timetolive,
                       .forward_key_lease = node_forward_key_lease,
@@ -192,7 +192,7 @@ int node_services_start(struct node *n)
     struct grpc_server_config gc = {
         .message_bytes_max = (uint32_t)config_message_bytes_max(n->config),
         .concurrent_streams_max = (uint32_t)n->config->max_concurrent_streams,
-        .unread = &n->unread,
+        .budget = &n->budget,
         .keepalive_min_time_ms =
             (uint64_t)n->config->grpc_keepalive_min_time_ns / 1000000,
         .keepalive_interval_ms =

@@ -53,7 +53,7 @@ int64_t __wrap_heap_free_bytes(int64_t wanted)
 {
     const struct node *n = world.running->node;
     return (int64_t)world.memory_bytes / 8 * 7 -
-           (n ? unread_total(&n->unread) + n->unread.begun + n->unread.others
+           (n ? memory_unread(&n->budget) + n->budget.begun + n->budget.others
               : 0);
 }
 

@@ -280,7 +280,7 @@ static enum admin_access access_decide(struct admin_request *rq)
     }
     if (rq->head.is_spare && rq->is_api &&
         (rq->is_websocket || api->may_last(api->ctx, &rq->head, rq->path))) {
-        unread_refuse(rq->admin->config.unread, REFUSAL_CONNECTIONS,
+        memory_refuse(rq->admin->config.budget, REFUSAL_CONNECTIONS,
                       slice_str(rq->head.remote),
                       "too many HTTP connections are open");
         return ADMIN_ACCESS_TOO_MANY;

@@ -15,8 +15,8 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
+#include "base/admission/memory.h"
 #include "base/buf.h"
-#include "base/unread.h"
 #include "grpc/grpc.h"
 
 struct admin;
@@ -34,7 +34,7 @@ enum {
 };
 
 /* The unsent bytes of a stream above which it is paused now. */
-static inline size_t admin_out_high(struct unread *u)
+static inline size_t admin_out_high(struct memory_budget *u)
 {
     return unread_has_room(u) ? ADMIN_OUT_HIGH : 0;
 }
@@ -92,7 +92,7 @@ struct admin_api {
      * admin_upgrade() or admin_reply(). */
     void (*upgrade)(void *ctx, struct admin_request *rq,
                     const struct admin_head *head, const char *path);
-    void (*tick)(void *ctx); /* every UNREAD_CHECK_MS */
+    void (*tick)(void *ctx); /* every ADMIT_CHECK_MS */
     void (*stop)(void *ctx); /* must end all upgraded connections */
     void *ctx;
 };
@@ -145,7 +145,7 @@ struct admin_config {
      * for every 128 KiB, up to 65,536. ADMIN_SPARE_MAX more are accepted for
      * one request each; on those a request that may wait gets 503. */
     uint64_t memory_bytes;
-    struct unread *unread; /* counts unread responses; NULL: no limit */
+    struct memory_budget *budget; /* counts unread responses; NULL: no limit */
 };
 
 /* ERR_IO. */

@@ -48,7 +48,7 @@ struct admin_exchange {
     size_t out_at;     /* bytes at the front of `out` that are sent */
     size_t sent;       /* bytes of the response that libmicrohttpd has taken */
     size_t lent_bytes; /* libmicrohttpd's copy of the response, or its buffer */
-    struct unread_conn unread;
+    struct output_usage output;
     int64_t credit_bytes; /* The body may continue while this is positive. */
     /* While `turn` is in line, the connection is suspended, but `is_suspended`
      * is false, so that no response resumes it. */
@@ -80,8 +80,8 @@ static size_t exchange_unsent(const struct admin_exchange *x)
 
 static void exchange_count_unread(struct admin_exchange *x)
 {
-    x->unread.bytes = x->out.capacity + x->lent_bytes;
-    unread_report(x->port->admin->config.unread, &x->unread);
+    x->output.bytes = x->out.capacity + x->lent_bytes;
+    output_usage_report(x->port->admin->config.budget, &x->output);
 }
 
 /* The sent part of a stream is removed when it is the larger one, so that each
@@ -187,7 +187,7 @@ static void exchange_write(void *ctx, struct slice data)
     exchange_count_unread(x);
     admin_exchange_resume(x);
     if (!x->is_paused &&
-        exchange_unsent(x) > admin_out_high(x->port->admin->config.unread)) {
+        exchange_unsent(x) > admin_out_high(x->port->admin->config.budget)) {
         x->is_paused = true;
         admin_request_pause(x->request, true);
     }
@@ -478,7 +478,7 @@ void admin_exchange_find_hangups(struct admin *a)
 
 void admin_exchange_check_unread(struct admin *a)
 {
-    struct unread *u = a->config.unread;
+    struct memory_budget *u = a->config.budget;
     if (unread_has_room(u)) {
         return;
     }
@@ -486,8 +486,8 @@ void admin_exchange_check_unread(struct admin *a)
     {
         struct admin_exchange *x =
             container_of(it, struct admin_exchange, link);
-        if (unread_is_stalled(u, &x->unread, x->sent)) {
-            unread_log_closed(u, x->socket->remote, x->unread.bytes);
+        if (slow_reader_must_close(u, &x->output, x->sent)) {
+            slow_reader_log(u, x->socket->remote, x->output.bytes);
             shutdown(x->socket->fd, SHUT_RDWR);
         }
     }

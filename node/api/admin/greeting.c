@@ -95,7 +95,7 @@ void admin_greet(struct admin_port *port, struct conn *c)
         mem_zalloc(sizeof *link + strlen(conn_remote(c)) + 1);
     link->is_tls = conn_is_tls(c);
     strcpy(link->remote, conn_remote(c));
-    c = conn_decrypt(c, port->admin->config.unread);
+    c = conn_decrypt(c, port->admin->config.budget);
     if (c == NULL) {
         free(link);
         return;

@@ -38,7 +38,7 @@ struct http2_page {
     size_t head_bytes;
     bool is_head;
     /* The admin's loop sets this pointer before it posts a response. */
-    struct unread *unread;
+    struct memory_budget *budget;
 
     /* On the stream's loop: */
     struct h2_stream *stream; /* NULL: closed */
@@ -107,7 +107,7 @@ static nghttp2_nv http2_field(const char *name, const char *value)
 static void http2_send(struct http2_page *p, struct http2_note *n)
 {
     if (n->chunk) {
-        unread_count_used(p->unread, -(int64_t)n->chunk->size);
+        unread_count_used(p->budget, -(int64_t)n->chunk->size);
     }
     if (p->stream == NULL || p->stream->is_ended) {
         return;
@@ -168,7 +168,7 @@ static struct h2_chunk *http2_response_of(const struct http2_page *p,
     }
     struct h2_chunk *chunk = h2_chunk_new(NULL, data.size);
     memcpy(chunk->data, data.data, data.size);
-    unread_count_used(p->unread, (int64_t)data.size);
+    unread_count_used(p->budget, (int64_t)data.size);
     return chunk;
 }
 
@@ -204,7 +204,7 @@ static void http2_write(void *ctx, struct slice data)
     http2_post(p->stream_loop,
                (struct http2_note){p, http2_send, http2_response_of(p, data)});
     p->written += data.size;
-    if (p->written > admin_out_high(p->admin->config.unread)) {
+    if (p->written > admin_out_high(p->admin->config.budget)) {
         p->written = 0;
         admin_request_pause(p->request, true);
         http2_post(p->stream_loop, (struct http2_note){p, http2_report_drain});
@@ -254,12 +254,12 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
         return;
     }
     uint32_t count = a->http2_count + admin_port_connections(a->client);
-    bool is_spare = !admin_allows_connections(a->config.unread, count,
+    bool is_spare = !admin_allows_connections(a->config.budget, count,
                                               count < a->connections_max);
     if (is_spare && a->http2_spare_count == ADMIN_SPARE_MAX) {
         struct http2_page *oldest =
             container_of(a->http2_spares.next, struct http2_page, in_spares);
-        unread_refuse(a->config.unread, REFUSAL_CONNECTIONS, slice_str(""),
+        memory_refuse(a->config.budget, REFUSAL_CONNECTIONS, slice_str(""),
                       "too many HTTP/2 requests are open");
         admin_request_cancel(oldest->request);
         http2_post(oldest->stream_loop, (struct http2_note){oldest, http2_cut});
@@ -280,7 +280,7 @@ static void http2_take_head(struct http2_page *p, struct http2_note *n)
                                     .is_spare = is_spare};
     atomic_fetch_add(&p->refs, 1);
     p->admin = a;
-    p->unread = a->config.unread;
+    p->budget = a->config.budget;
     p->request = admin_request_new(a, &head, &transport, p);
 }
 
@@ -392,12 +392,12 @@ static void *http2_on_begin(void *ctx, struct loop *l, struct h2_stream *st,
         p->head_bytes += sizeof *h + h->name.size + h->value.size;
     }
     uint64_t count = p->server->stream_count++;
-    bool is_crowded = !admin_allows_connections(rq->unread, count,
+    bool is_crowded = !admin_allows_connections(rq->budget, count,
                                                 count < p->server->streams_max);
     if ((is_crowded && h2_conn_stream_count(st->conn) > FEW_STREAMS) ||
         (p->head_bytes > ADMIN_SHORT_HEAD_BYTES &&
          p->server->posted_bytes > POSTED_BYTES_MAX)) {
-        unread_refuse(rq->unread, REFUSAL_CONNECTIONS, slice_str(rq->remote),
+        memory_refuse(rq->budget, REFUSAL_CONNECTIONS, slice_str(rq->remote),
                       "too many HTTP/2 requests are open");
         h2_stream_reset(st, NGHTTP2_REFUSED_STREAM);
         return p;

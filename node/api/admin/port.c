@@ -75,7 +75,7 @@ static bool admin_port_has_room(const struct admin_port *port)
         count + port->tls_count / 2 <
             a->config.memory_bytes / ADMIN_MEMORY_PER_CONNECTION;
     return port->files < port->files_max &&
-           admin_allows_connections(a->config.unread, count, is_in_budget);
+           admin_allows_connections(a->config.budget, count, is_in_budget);
 }
 
 static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
@@ -92,7 +92,7 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
     /* The buffers of TLS take about as much as the head. */
-    unread_count_others(port->admin->config.unread,
+    unread_count_others(port->admin->config.budget,
                         step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
@@ -171,7 +171,7 @@ static struct admin_daemon *admin_port_pick_daemon(struct admin_port *port,
 /* False: too many displaced connections are not closed yet. */
 static bool admin_port_displace_spare(struct admin_port *port)
 {
-    unread_refuse(port->admin->config.unread, REFUSAL_CONNECTIONS,
+    memory_refuse(port->admin->config.budget, REFUSAL_CONNECTIONS,
                   slice_str(""), "too many HTTP connections are open");
     if (port->spares >= 2 * ADMIN_SPARE_MAX || list_empty(&port->spare_links)) {
         return false;

@@ -54,7 +54,7 @@ void admin_count_long_head(struct admin *a, int64_t bytes)
 {
     enum { COPIES = 3 };
     a->long_head_bytes += (uint64_t)bytes;
-    unread_count_others(a->config.unread, COPIES * bytes);
+    unread_count_others(a->config.budget, COPIES * bytes);
 }
 
 /* The API keeps several copies of a head, so long ones have a common limit. */
@@ -69,10 +69,10 @@ static void admin_request_check_head(struct admin_request *rq)
     if (bytes <= ADMIN_SHORT_HEAD_BYTES) {
         return;
     }
-    if (!unread_allows(a->config.unread, UNREAD_LASTING, a->long_head_bytes,
+    if (!memory_allows(a->config.budget, MEMORY_LASTING, a->long_head_bytes,
                        a->long_head_bytes <=
                            a->config.memory_bytes / MEMORY_DIVISOR)) {
-        unread_refuse(a->config.unread, REFUSAL_MEMORY,
+        memory_refuse(a->config.budget, REFUSAL_MEMORY,
                       slice_str(rq->head.remote),
                       "too many open requests have long URLs or headers");
         rq->access = ADMIN_ACCESS_LONG_HEAD;
@@ -145,7 +145,7 @@ static void admin_request_finish(struct admin_request *rq, bool is_complete)
 static bool admin_page_has_room(struct admin *a, size_t size)
 {
     enum { SMALL_BYTES = 4 << 10, PAUSE_MS = 100 };
-    if (size <= SMALL_BYTES || unread_left(a->config.unread) > 0) {
+    if (size <= SMALL_BYTES || memory_for_responses(a->config.budget) > 0) {
         return true;
     }
     uint64_t now_ms = loop_now_ms(a->config.loop);
@@ -159,7 +159,7 @@ void admin_reply(struct admin_request *rq, int status,
 {
     static const char *const text[] = {"Content-Type", ADMIN_TEXT, NULL};
     if (!admin_page_has_room(rq->admin, body.size)) {
-        unread_refuse(rq->admin->config.unread, REFUSAL_MEMORY, slice_str(""),
+        memory_refuse(rq->admin->config.budget, REFUSAL_MEMORY, slice_str(""),
                       "too many responses are unread");
         status = 503;
         headers = text;

@@ -236,7 +236,7 @@ formation_restore(const struct formation *f,
                   const struct formation_report *reports, struct buf *why)
 {
     const struct member *hosts = f->expected->list;
-    const char *unread = NULL;
+    const char *budget = NULL;
     if (f->backup.state != FORMATION_BACKUP_READ) {
         return FORMATION_READ_BACKUPS;
     }
@@ -250,10 +250,10 @@ formation_restore(const struct formation *f,
                            "waiting for the first host to restore the backup");
             return FORMATION_WAIT;
         }
-        unread = b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : unread;
+        budget = b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : budget;
     }
-    if (unread) {
-        buf_printf(why, "waiting for %s to read its backups", unread);
+    if (budget) {
+        buf_printf(why, "waiting for %s to read its backups", budget);
         return FORMATION_WAIT;
     }
     uint32_t best = formation_find_newest(f, reports);

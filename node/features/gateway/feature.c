@@ -91,7 +91,7 @@ static int gateway_feature_start(void *state)
         .loop = node_loop(n),
         .server = node_grpc(n),
         .api = node_api(n),
-        .unread = node_unread(n),
+        .budget = node_memory_budget(n),
         .message_bytes_max = (uint32_t)config_message_bytes_max(node_config(n)),
         .times = &times,
         .mark = gateway_mark,

@@ -120,7 +120,7 @@ void gateway_call_fail(struct gateway_call *c, enum grpc_code code,
 const char *gateway_refuse(struct gateway_call *c, enum refusal_reason reason,
                            const char *text)
 {
-    unread_refuse(c->gateway->config.unread, reason, slice_str(""), text);
+    memory_refuse(c->gateway->config.budget, reason, slice_str(""), text);
     return text;
 }
 
@@ -131,7 +131,7 @@ void gateway_limit_answer(struct gateway_call *c, size_t message_size)
     int64_t size = (int64_t)message_size, max = GATEWAY_JSON_BYTES_MAX;
     if (size > SMALL_BYTES) {
         int64_t left =
-            unread_free_bytes(c->gateway->config.unread, 2 * GROWTH_MAX * size);
+            memory_reclaim(c->gateway->config.budget, 2 * GROWTH_MAX * size);
         /* The message of a unary call is freed before that copy. */
         bool is_unary = c->route && c->route->method.kind == GRPC_UNARY;
         int64_t half = (left + (is_unary && size < left ? size : 0)) / 2;
@@ -456,7 +456,7 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     list_init(&c->in_turns);
     c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
     buf_init(&c->body, gateway_body_bytes_max(g, path));
-    grpc_channel_limit_memory(c->channel, g->config.unread);
+    grpc_channel_limit_memory(c->channel, g->config.budget);
     buf_init(&c->answer, GATEWAY_JSON_BYTES_MAX);
     gateway_metadata_read(&c->metadata, remote, headers);
     if (gateway_is_key_path(path)) {

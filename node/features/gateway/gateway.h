@@ -33,9 +33,9 @@ struct gateway_times {
 struct gateway_config {
     struct loop *loop;
     struct grpc_server *server;
-    const struct api *api;      /* for its RPCs; NULL: those of the core */
-    struct unread *unread;      /* counts websockets; NULL: no limit */
-    uint32_t message_bytes_max; /* gRPC's limit for a request */
+    const struct api *api;        /* for its RPCs; NULL: those of the core */
+    struct memory_budget *budget; /* counts websockets; NULL: no limit */
+    uint32_t message_bytes_max;   /* gRPC's limit for a request */
     /* The times of revisions; NULL: this process does not record them. */
     const struct gateway_times *times;
     /* The mark distinguishes a revision from the same one after a restore; 0:

@@ -31,7 +31,7 @@ struct websocket {
     struct buf line;             /* incomplete line of the response */
     struct buf out; /* frames, of which `out_sent` bytes are sent */
     size_t out_sent;
-    struct unread_conn unread;
+    struct output_usage output;
     uint64_t sent_bytes;
     uint8_t pong[FRAME_CONTROL_MAX], pong_size; /* only if `owes_pong` */
     bool owes_pong;
@@ -48,8 +48,8 @@ static size_t websocket_unsent(const struct websocket *ws)
 
 static void websocket_count_unread(struct websocket *ws)
 {
-    ws->unread.bytes = ws->out.capacity;
-    unread_report(ws->gateway->config.unread, &ws->unread);
+    ws->output.bytes = ws->out.capacity;
+    output_usage_report(ws->gateway->config.budget, &ws->output);
 }
 
 static void websocket_free(struct websocket *ws)
@@ -105,7 +105,7 @@ static void send_close(struct websocket *ws, uint16_t reason)
 static void websocket_evict(struct grpc_partial *p)
 {
     struct websocket *ws = container_of(p, struct websocket, partial);
-    unread_refuse(ws->gateway->config.unread, REFUSAL_MEMORY, slice_str(""),
+    memory_refuse(ws->gateway->config.budget, REFUSAL_MEMORY, slice_str(""),
                   GRPC_PARTIAL_TEXT);
     buf_release(&ws->decoder.message);
     send_close(ws, FRAME_CLOSE_TRY_AGAIN);
@@ -142,7 +142,7 @@ static void websocket_on_body(void *ctx, struct slice data)
         data = slice_from(data, end ? size + 1 : size);
     }
     if (!ws->is_paused &&
-        websocket_unsent(ws) > admin_out_high(ws->gateway->config.unread)) {
+        websocket_unsent(ws) > admin_out_high(ws->gateway->config.budget)) {
         ws->is_paused = true;
         gateway_pause(ws->call, true);
     }
@@ -406,15 +406,15 @@ void websocket_stop_all(void *ctx)
 void websocket_check_unread(void *ctx)
 {
     struct gateway *g = ctx;
-    struct unread *u = g->config.unread;
+    struct memory_budget *u = g->config.budget;
     if (unread_has_room(u)) {
         return;
     }
     list_each(it, next, &g->websockets)
     {
         struct websocket *ws = container_of(it, struct websocket, link);
-        if (unread_is_stalled(u, &ws->unread, ws->sent_bytes)) {
-            unread_log_closed(u, conn_remote(ws->conn), ws->unread.bytes);
+        if (slow_reader_must_close(u, &ws->output, ws->sent_bytes)) {
+            slow_reader_log(u, conn_remote(ws->conn), ws->output.bytes);
             ws->is_closing = true;
             conn_close(ws->conn, false);
         }

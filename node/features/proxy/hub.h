@@ -38,7 +38,7 @@ struct hub_config {
     /* For clients that accept fragments: messages with several events are split
      * at this size. */
     size_t fragment_bytes;
-    struct unread *unread; /* NULL: memory is never short */
+    struct memory_budget *budget; /* NULL: memory is never short */
     /* Sends one message: `head`, then `events`. False: the client reads too
      * slowly; call hub_stream_resume() when its queue has drained. */
     bool (*emit)(void *stream_ctx, struct slice head, struct bytes *events);

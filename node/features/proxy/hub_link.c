@@ -583,7 +583,7 @@ static void hub_end_too_large(struct hub_watcher *w,
                                      .canceled = true,
                                      .compact_revision = revision + 1,
                                      .reason = slice_str(reason)};
-    unread_refuse(s->hub->config.unread, REFUSAL_WATCH, slice_str(""), reason);
+    memory_refuse(s->hub->config.budget, REFUSAL_WATCH, slice_str(""), reason);
     w->broadcast->count--;
     w->broadcast = NULL;
     hub_watcher_free(w);

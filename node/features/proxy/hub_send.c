@@ -109,7 +109,7 @@ static int hub_form_number(const struct hub_watcher *w)
 bool hub_events_fit(const struct hub_watcher *w, const struct hub_events *e)
 {
     size_t copies = !e->is_made[hub_form_number(w)] + w->fragment;
-    return unread_fits(e->hub->config.unread,
+    return memory_fits(e->hub->config.budget,
                        copies * (e->bytes - (w->prev_kv ? 0 : e->prev_bytes)));
 }
 

@@ -2,9 +2,9 @@
 #ifndef PROXY_INTERNAL_H
 #define PROXY_INTERNAL_H
 
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "base/rota.h"
-#include "base/unread.h"
 #include "cache.h"
 #include "config.h"
 #include "gateway/gateway.h"
@@ -63,7 +63,7 @@ struct proxy {
     struct secure secure;
     struct upstream *upstream;
     struct grpc_server *grpc;
-    struct unread unread; /* room.c has this and the following two */
+    struct memory_budget budget; /* room.c has this and the following two */
     struct rota waiting;
     struct timer *room;
     struct admin_http2 pages;

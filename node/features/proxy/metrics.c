@@ -99,7 +99,7 @@ void proxy_metrics(struct proxy *p, struct buf *out)
 {
     put_own(p, out);
     put_keeper(p, out);
-    refusal_write_metric(&p->unread.refusals, out);
+    refusal_write_metric(&p->budget.refusals, out);
     put_rpcs(p, "grpc_server_started_total", "RPCs started.", RPC_STARTED, out);
     proxy_metrics_put_handled(p, out);
     put_rpcs(p, "grpc_server_msg_received_total", "Messages received.",

@@ -66,7 +66,7 @@ static void start_grpc(struct proxy *p)
     p->method_count = proxy_route_count;
     struct grpc_server_config gc = {
         .message_bytes_max = proxy_message_bytes_max(p),
-        .unread = &p->unread,
+        .budget = &p->budget,
         .concurrent_streams_max = c->concurrent_streams_max,
         .keepalive_min_time_ms = c->keepalive_min_time_ms,
         .keepalive_interval_ms = c->keepalive_interval_ms,
@@ -142,7 +142,7 @@ static int start_http(struct proxy *p)
 {
     struct gateway_config gc = {.loop = p->loop,
                                 .server = p->grpc,
-                                .unread = &p->unread,
+                                .budget = &p->budget,
                                 .message_bytes_max =
                                     proxy_message_bytes_max(p)};
     p->gateway = gateway_new(&gc);
@@ -151,7 +151,7 @@ static int start_http(struct proxy *p)
         .host_whitelist = "*",
         .loop = p->loop,
         .api = gateway_api(p->gateway),
-        .unread = &p->unread,
+        .budget = &p->budget,
         .memory_bytes = machine_memory_bytes(),
         .has_metrics_port = p->config->has_metrics,
     };
@@ -183,7 +183,7 @@ static int start_upstream(struct proxy *p)
     const struct proxy_config *c = p->config;
     struct buf why = BUF_INIT(4096);
     struct upstream_config uc = {
-        .unread = &p->unread,
+        .budget = &p->budget,
         .loop = p->loop,
         .dial_timeout_ms = PROXY_DIAL_MS,
         .keepalive_ms = c->dial_keepalive_ms,

@@ -1,9 +1,9 @@
 /*
  * Holds calls for keys back while unread responses exceed their limit
- * (base/unread.h). The size of a response is unknown until a member has sent
- * it, so each call counts as PROXY_RESPONSE_BYTES until it ends or has to wait
- * for its client. Clients take turns. The proxy does not know users, so a
- * client is a token or an address.
+ * (base/admission/memory.h). The size of a response is unknown until a member
+ * has sent it, so each call counts as PROXY_RESPONSE_BYTES until it ends or has
+ * to wait for its client. Clients take turns. The proxy does not know users, so
+ * a client is a token or an address.
  */
 #include "internal.h"
 
@@ -40,16 +40,16 @@ static struct grpc_call *proxy_room_next(struct proxy *p)
 /* The next response may be large, and is copied. */
 static bool proxy_room_is_free(struct proxy *p)
 {
-    struct unread *u = &p->unread;
-    return unread_may_begin(u) &&
-           (unread_total(u) <= u->max ||
-            unread_request(u, 3 * (uint64_t)u->max, 0) != UNREAD_WAIT);
+    struct memory_budget *u = &p->budget;
+    return memory_admits_read(u) &&
+           (memory_unread(u) <= u->share ||
+            memory_request(u, 3 * (uint64_t)u->share, 0) != MEMORY_WAIT);
 }
 
 static void proxy_room_take(struct proxy *p, struct grpc_call *call)
 {
     grpc_call_set_meter(call, p); /* marks the call as counted */
-    unread_count_read(&p->unread, PROXY_RESPONSE_BYTES);
+    unread_count_read(&p->budget, PROXY_RESPONSE_BYTES);
 }
 
 bool proxy_room_intercept(void *ctx, struct grpc_call *call)
@@ -66,7 +66,7 @@ bool proxy_room_intercept(void *ctx, struct grpc_call *call)
     w->call = grpc_call_ref(call);
     rota_add(&p->waiting, proxy_room_client_of(call), &w->link);
     grpc_call_hold(call);
-    timer_start(p->room, UNREAD_RETRY_MS, 0);
+    timer_start(p->room, ADMIT_RETRY_MS, 0);
     return true;
 }
 
@@ -74,7 +74,7 @@ void proxy_room_release(struct proxy *p, struct grpc_call *call)
 {
     if (grpc_call_meter(call)) {
         grpc_call_set_meter(call, NULL);
-        unread_count_read(&p->unread, -PROXY_RESPONSE_BYTES);
+        unread_count_read(&p->budget, -PROXY_RESPONSE_BYTES);
     }
 }
 
@@ -91,14 +91,14 @@ static void proxy_room_retry(void *ctx)
         grpc_call_unref(call);
     }
     if (!rota_is_idle(&p->waiting)) {
-        unread_note_wait(&p->unread);
-        timer_start(p->room, UNREAD_RETRY_MS, 0);
+        memory_note_wait(&p->budget);
+        timer_start(p->room, ADMIT_RETRY_MS, 0);
     }
 }
 
 void proxy_room_open(struct proxy *p)
 {
-    unread_init(&p->unread);
+    process_budget_init(&p->budget);
     rota_init(&p->waiting);
     p->room = timer_new(p->loop, proxy_room_retry, p);
 }

@@ -140,7 +140,7 @@ void proxy_streams_open(struct proxy *p)
     struct hub_config hc = {
         .ops = uplink_ops_of(p->upstream),
         .name_space = &p->name_space,
-        .unread = &p->unread,
+        .budget = &p->budget,
         .fragment_bytes = WATCH_FRAGMENT_BYTES,
         .emit = streams_emit_events,
         .end = stream_end,

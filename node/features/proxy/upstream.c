@@ -65,7 +65,7 @@ static struct grpc_channel *channel_new(const struct upstream *u,
 {
     struct grpc_channel *ch = grpc_channel_new(u->config.loop, &to->address,
                                                u->config.dial_timeout_ms);
-    grpc_channel_limit_memory(ch, u->config.unread);
+    grpc_channel_limit_memory(ch, u->config.budget);
     grpc_channel_keepalive(ch, u->config.keepalive_ms,
                            u->config.keepalive_timeout_ms);
     if (proxy_upstream_needs_tls(u, to)) {

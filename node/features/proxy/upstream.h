@@ -21,7 +21,7 @@ struct upstream_call;
 
 struct upstream_config {
     struct loop *loop;
-    struct unread *unread; /* NULL: responses may have any size */
+    struct memory_budget *budget; /* NULL: responses may have any size */
     uint64_t dial_timeout_ms;
     uint64_t keepalive_ms; /* 0: no keepalive pings */
     uint64_t keepalive_timeout_ms;

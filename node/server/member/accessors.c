@@ -78,9 +78,9 @@ struct grpc_server *node_grpc(const struct node *n)
     return n->grpc;
 }
 
-struct unread *node_unread(struct node *n)
+struct memory_budget *node_memory_budget(struct node *n)
 {
-    return &n->unread;
+    return &n->budget;
 }
 
 const struct times *node_times(struct node *n)

@@ -4,8 +4,8 @@
 #define SERVER_NODE_H
 
 #include "api/api.h"
+#include "base/admission/memory.h"
 #include "base/metric.h"
-#include "base/unread.h"
 #include "base/version.h"
 #include "features/feature.h"
 #include "lifecycle/lifecycle.h"
@@ -95,7 +95,8 @@ struct node {
     /* The services for clients, see api_callbacks.c and admin_callbacks.c. */
     struct api *api;
     struct grpc_server *grpc;
-    struct unread unread; /* limits the responses that clients have not read */
+    struct memory_budget
+        budget; /* limits the responses that clients have not read */
     struct admin_http2 pages;
     struct admin *admin;
     uint64_t request_ids; /* counter in the lower 48 bits of an id */

@@ -131,7 +131,7 @@ static void metrics_put_store(struct node *n, struct buf *out)
         (double)api_refused_count(n->api));
     metric_gauge(out, "cofre_unread_response_bytes",
                  "Memory used by responses that clients have not read yet.",
-                 (double)unread_total(&n->unread));
+                 (double)memory_unread(&n->budget));
     metric_counter(
         out, "cofre_log_lines_dropped_total",
         "Number of log lines dropped because an output did not accept them.",

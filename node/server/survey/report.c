@@ -197,7 +197,7 @@ static void report_put_store(struct node *n, Pbf__Report *r,
     api_get_limit_stats(n->api, &limits);
     r->nearly_full_prefixes = limits.nearly_full_count;
     r->recent_refusals =
-        refusal_recent_count(&n->unread.refusals, clock_rough_ms());
+        refusal_recent_count(&n->budget.refusals, clock_rough_ms());
 }
 
 static void report_put_contacts(struct node *n, Pbf__Report *r,

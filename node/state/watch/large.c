@@ -66,7 +66,7 @@ void watch_large_abort(struct watch_hub *h)
     for (size_t i = 0; i < l->fragment_count; i++) {
         bytes_unref(l->fragments[i].events);
     }
-    unread_count_read(h->config.unread, -(int64_t)l->bytes);
+    unread_count_read(h->config.budget, -(int64_t)l->bytes);
     watch_group_put(h, l->group);
     free(l->fragments);
     free(l);
@@ -141,24 +141,24 @@ static int watch_large_read_slice(struct watch_large *l)
     mvcc_time_slice_begin(m);
     int err =
         mvcc_history_resume(m, l->revision, l->next_sub, watch_large_visit, l);
-    unread_count_read(l->hub->config.unread, (int64_t)(l->bytes - before));
+    unread_count_read(l->hub->config.budget, (int64_t)(l->bytes - before));
     return err;
 }
 
 /* Whether another slice fits, and the copies of what has been built. */
-static enum unread_verdict
+static enum memory_verdict
 watch_large_request_memory(const struct watch_large *l)
 {
-    uint64_t bytes = UNREAD_LARGE_BYTES + WATCH_PASS_BYTES_MAX;
+    uint64_t bytes = ADMIT_LARGE_BYTES + WATCH_PASS_BYTES_MAX;
     if (!l->reader->fragment &&
         l->bytes > INT32_MAX - WATCH_RESPONSE_OVERHEAD) {
-        return UNREAD_TOO_LARGE;
+        return MEMORY_TOO_LARGE;
     }
     if (!l->reader->fragment && l->reader->stream->is_json && l->bytes) {
         bytes += JSON_COPIES * l->bytes +
                  (uint64_t)l->fragments[0].count * JSON_EVENT_BYTES;
     }
-    return unread_request(l->hub->config.unread, bytes,
+    return memory_request(l->hub->config.budget, bytes,
                           (int64_t)mvcc_flushing_bytes(*l->hub->mvcc) -
                               (int64_t)l->bytes);
 }
@@ -200,7 +200,7 @@ static void watch_large_cancel(struct watch_large *l, struct watcher *w)
     static const char reason[] =
         "cofre: the events of one revision exceed the node's free memory or 2 "
         "GiB; list the keys again";
-    unread_refuse(l->hub->config.unread, REFUSAL_WATCH, slice_str(""), reason);
+    memory_refuse(l->hub->config.budget, REFUSAL_WATCH, slice_str(""), reason);
     watch_end_compacted(w, l->revision + 1, reason);
 }
 
@@ -240,7 +240,7 @@ int watch_large_step(struct watch_hub *h)
         return 0;
     }
     if (h->building == NULL) {
-        if (!unread_has_room(h->config.unread)) {
+        if (!unread_has_room(h->config.budget)) {
             return ERR_AGAIN;
         }
         h->building = mem_alloc(sizeof *h->building);
@@ -252,12 +252,12 @@ int watch_large_step(struct watch_hub *h)
     }
     struct watch_large *l = h->building;
     l->reader = w;
-    enum unread_verdict verdict = watch_large_request_memory(l);
-    if (verdict == UNREAD_WAIT) {
+    enum memory_verdict verdict = watch_large_request_memory(l);
+    if (verdict == MEMORY_WAIT) {
         return ERR_AGAIN;
     }
-    if (verdict == UNREAD_TOO_LARGE || l->is_complete) {
-        watch_large_finish(l, verdict == UNREAD_FITS ? watch_large_send
+    if (verdict == MEMORY_TOO_LARGE || l->is_complete) {
+        watch_large_finish(l, verdict == MEMORY_FITS ? watch_large_send
                                                      : watch_large_cancel);
         return 0;
     }

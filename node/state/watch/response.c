@@ -225,7 +225,7 @@ static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
     uint64_t bytes = 0;
     /* Thousands of streams may each hold a response, so only a single revision
      * may then exceed WATCH_FREE_BYTES. */
-    bool is_tight = unread_is_tight(h->config.unread);
+    bool is_tight = unread_is_tight(h->config.budget);
     for (uint32_t *link = begin; *link; link = &b->pairs[*link - 1].next) {
         struct watch_event *e = &b->events[b->pairs[*link - 1].event];
         bool is_new = e->mod_revision != revision;
@@ -252,21 +252,21 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     const struct watch_config *c = &h->config;
     struct watch_batch *b = &h->batch;
     struct watcher *w = slot->watcher;
-    bool has_room = unread_has_room(c->unread);
+    bool has_room = unread_has_room(c->budget);
     bool is_live = b->audience == WATCH_LIVE;
     bool is_spent = b->spent->encoding >= c->work_max;
     /* A catch-up pass has few watchers, so each may get a small response. */
-    bool is_rationed =
-        (is_live && is_spent) || (!has_room && unread_left(c->unread) <= 0);
+    bool is_rationed = (is_live && is_spent) ||
+                       (!has_room && memory_for_responses(c->budget) <= 0);
     if (w->stream->blocked || (is_rationed && rank >= WATCH_FREE_WATCHERS) ||
-        (!has_room && unread_is_critical(c->unread))) {
+        (!has_room && unread_is_critical(c->budget))) {
         int64_t first = b->events[b->pairs[slot->first - 1].event].mod_revision;
         slot->first = 0;
         return first;
     }
     bool is_single = slot->first == slot->last;
-    bool is_least =
-        is_spent || (!(has_room && is_single) && unread_left(c->unread) <= 0);
+    bool is_least = is_spent || (!(has_room && is_single) &&
+                                 memory_for_responses(c->budget) <= 0);
     bool is_short = is_least || !has_room;
     uint64_t bytes_max =
         is_least ? WATCH_FREE_BYTES : WATCH_SHORT_RESPONSE_BYTES;

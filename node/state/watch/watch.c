@@ -199,7 +199,7 @@ static int64_t watch_choose_pass(struct watch_hub *h)
     looks = looks < WATCH_PASS_LOOKS_MAX ? looks : WATCH_PASS_LOOKS_MAX;
     h->pass_count = 0;
     h->is_turn_of_crowded =
-        !list_empty(&h->crowded) && unread_has_room(h->config.unread) &&
+        !list_empty(&h->crowded) && unread_has_room(h->config.budget) &&
         (!h->is_turn_of_crowded || list_empty(&h->unsynced));
     struct list *queue = h->is_turn_of_crowded ? &h->crowded : &h->unsynced;
     if (h->has_left_out && !h->is_turn_of_crowded) {
@@ -296,7 +296,7 @@ bool watch_wants_catch_up(const struct watch_hub *h)
 bool watch_catch_up(struct watch_hub *h, int *ret_err)
 {
     *ret_err = 0;
-    if (unread_is_critical(h->config.unread)) {
+    if (unread_is_critical(h->config.budget)) {
         return false;
     }
     int large_err = watch_large_step(h);
@@ -304,7 +304,7 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     if (h->pass_count == 0) {
         *ret_err = large_err == ERR_AGAIN ? 0 : large_err;
         return large_err == 0 && watch_wants_catch_up(h) &&
-               (h->building || unread_has_room(h->config.unread));
+               (h->building || unread_has_room(h->config.budget));
     }
     struct pass p = {.hub = h, .revision = from - 1};
     struct watch_spent spent = {0};

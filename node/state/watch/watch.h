@@ -33,9 +33,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/admission/memory.h"
 #include "base/bytes.h"
 #include "base/slice.h"
-#include "base/unread.h"
 #include "mvcc/mvcc.h"
 
 struct watch_hub;
@@ -90,7 +90,7 @@ struct watch_config {
      * of a catch-up pass: so much work for matching, and as much for encoding.
      * 0: no limit. */
     uint64_t work_max;
-    struct unread *unread;         /* NULL: memory is never short */
+    struct memory_budget *budget;  /* NULL: memory is never short */
     uint64_t progress_interval_ms; /* 0: no progress notifications */
     uint64_t seed;                 /* for the jitter of the progress interval */
 };

@@ -37,7 +37,7 @@ void mvcc_delta_unref(struct mvcc_delta *d)
         return;
     }
     if (d->is_counted) {
-        unread_count_read(d->unread, -(int64_t)d->bytes);
+        unread_count_read(d->budget, -(int64_t)d->bytes);
     }
     for (size_t i = 0; i < d->rec_count; i++) {
         bytes_unref(mvcc_delta_rec(d, i)->record);

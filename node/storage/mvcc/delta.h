@@ -7,7 +7,7 @@
 #ifndef MVCC_DELTA_H
 #define MVCC_DELTA_H
 
-#include "base/unread.h"
+#include "base/admission/memory.h"
 #include "record.h"
 #include "tree.h"
 
@@ -43,7 +43,7 @@ struct mvcc_delta {
     uint64_t term;
     int64_t revision;
     /* The delta is counted here if a view still keeps it after its flush. */
-    struct unread *unread;
+    struct memory_budget *budget;
     bool is_counted;
 
     /* The path of the last search and its key, because a put follows the

@@ -241,7 +241,7 @@ void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *delta)
 {
     if (delta && atomic_load(&delta->refs) > 1) {
         delta->is_counted = true;
-        unread_count_read(delta->unread, (int64_t)delta->bytes);
+        unread_count_read(delta->budget, (int64_t)delta->bytes);
     }
     struct discard *d = mem_zalloc(sizeof *d);
     d->delta = delta;

@@ -21,11 +21,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/admission/memory.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/slice.h"
-#include "base/unread.h"
 #include "kvdb/kvdb.h"
 #include "snapshot/snapshot.h"
 
@@ -177,7 +177,7 @@ struct mvcc_view_config {
     struct buf *resume_key;
     /* Counts the flushed changes and replaced pending indexes that only views
      * still keep; may be NULL. */
-    struct unread *unread;
+    struct memory_budget *budget;
 };
 struct mvcc_view;
 /* Whether the delta has a version of the key at the revision, so that no page
@@ -193,7 +193,8 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
  * mvcc_revision() of the view is its last revision. NULL if there is no read
  * transaction for the thread, or memory is short. `unread` may be NULL. */
 struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
-                                       uint32_t thread, struct unread *unread);
+                                       uint32_t thread,
+                                       struct memory_budget *budget);
 /* On the reading thread: the store to pass to mvcc_range() and other reads. */
 struct mvcc *mvcc_view_store(struct mvcc_view *v);
 /* The memory of the view's copies of unflushed changes, and of the buffers of

@@ -33,7 +33,7 @@ struct mvcc_pending {
     struct place *places; /* one for each row, and one for the end */
     uint8_t *rows;
     /* Only the loop writes these; see mvcc_pending_retire(). */
-    struct unread *unread;
+    struct memory_budget *budget;
     bool is_counted;
 };
 
@@ -52,7 +52,7 @@ void mvcc_pending_unref(struct mvcc_pending *p)
     if (p &&
         atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) == 1) {
         if (p->is_counted) {
-            unread_count_read(p->unread, -(int64_t)mvcc_pending_bytes(p));
+            unread_count_read(p->budget, -(int64_t)mvcc_pending_bytes(p));
         }
         free(p->slots);
         free(p->places);
@@ -61,10 +61,10 @@ void mvcc_pending_unref(struct mvcc_pending *p)
     }
 }
 
-void mvcc_pending_count_in(struct mvcc_pending *p, struct unread *unread)
+void mvcc_pending_count_in(struct mvcc_pending *p, struct memory_budget *budget)
 {
-    if (p && unread) {
-        p->unread = unread;
+    if (p && budget) {
+        p->budget = budget;
     }
 }
 
@@ -72,7 +72,7 @@ void mvcc_pending_retire(struct mvcc_pending *p)
 {
     if (p) {
         p->is_counted = true;
-        unread_count_read(p->unread, (int64_t)mvcc_pending_bytes(p));
+        unread_count_read(p->budget, (int64_t)mvcc_pending_bytes(p));
     }
     mvcc_pending_unref(p);
 }

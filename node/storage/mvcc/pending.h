@@ -43,7 +43,8 @@ void mvcc_pending_unref(struct mvcc_pending *p);
 /* Releases the store's reference. Until the last view has ended, the memory
  * then counts in the `unread` that was passed to mvcc_pending_count_in(). */
 void mvcc_pending_retire(struct mvcc_pending *p);
-void mvcc_pending_count_in(struct mvcc_pending *p, struct unread *unread);
+void mvcc_pending_count_in(struct mvcc_pending *p,
+                           struct memory_budget *budget);
 /* The memory that is in use. */
 uint64_t mvcc_pending_bytes(const struct mvcc_pending *p);
 

@@ -89,7 +89,8 @@ static struct mvcc_delta *copy_active(struct mvcc *m,
 
 /* Takes over the references to the deltas. */
 static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
-                                         uint32_t thread, struct unread *unread,
+                                         uint32_t thread,
+                                         struct memory_budget *budget,
                                          struct mvcc_delta *active,
                                          struct mvcc_delta *frozen)
 {
@@ -101,7 +102,7 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
     }
     struct mvcc_view *v =
         arena ? arena_alloc(arena, sizeof *v) : mem_alloc(sizeof *v);
-    mvcc_pending_count_in(m->pending, unread);
+    mvcc_pending_count_in(m->pending, budget);
     v->is_on_heap = arena == NULL;
     v->reader = reader;
     v->copied = NULL;
@@ -119,13 +120,14 @@ static struct mvcc_view *mvcc_view_begin(struct mvcc *m, struct arena *arena,
 }
 
 struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
-                                       uint32_t thread, struct unread *unread)
+                                       uint32_t thread,
+                                       struct memory_budget *budget)
 {
-    if (!unread_may_begin(unread)) {
+    if (!memory_admits_read(budget)) {
         return NULL;
     }
     struct mvcc_view *v =
-        mvcc_view_begin(m, arena, thread, unread, mvcc_delta_new(), NULL);
+        mvcc_view_begin(m, arena, thread, budget, mvcc_delta_new(), NULL);
     if (v) {
         v->m.revision = mvcc_first_in_delta(m) - 1;
     }
@@ -135,8 +137,8 @@ struct mvcc_view *mvcc_view_of_history(struct mvcc *m, struct arena *arena,
 static struct mvcc_delta *mvcc_view_keep(struct mvcc_delta *d,
                                          const struct mvcc_view_config *config)
 {
-    if (d && config->unread) {
-        d->unread = config->unread;
+    if (d && config->budget) {
+        d->budget = config->budget;
     }
     return mvcc_delta_ref(d);
 }
@@ -145,7 +147,7 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
                                 const struct mvcc_view_config *config)
 {
     if (config->thread != KVDB_THREAD_LOOP &&
-        !unread_may_begin(config->unread)) {
+        !memory_admits_read(config->budget)) {
         return NULL;
     }
     bool is_one = config->span_count == 1 && config->spans->end.size == 0;
@@ -157,7 +159,7 @@ struct mvcc_view *mvcc_view_new(struct mvcc *m, struct arena *arena,
         return NULL;
     }
     struct mvcc_view *v =
-        mvcc_view_begin(m, arena, config->thread, config->unread, copy,
+        mvcc_view_begin(m, arena, config->thread, config->budget, copy,
                         is_one ? NULL : mvcc_view_keep(m->frozen, config));
     if (v && copy && copy->rec_count) {
         v->copied = mvcc_view_keep(m->active, config);

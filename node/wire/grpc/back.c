@@ -42,7 +42,7 @@ void grpc_back_write(struct grpc_call *c, struct h2_chunk *chunk)
         a->first = chunk;
     }
     a->last = chunk;
-    unread_count_used(c->server->config.unread, grpc_relayed_bytes(chunk));
+    unread_count_used(c->server->config.budget, grpc_relayed_bytes(chunk));
     c->sent_bytes += h2_chunk_bytes(chunk);
 }
 

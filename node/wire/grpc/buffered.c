@@ -28,9 +28,9 @@ static bool grpc_buffered_fits(const struct grpc_server *s,
     bool is_small = client_bytes <= ALLOWANCE_BYTES;
     bool is_in_budget = is_small ? s->buffered.sum <= 2 * limit
                                  : s->buffered.sum <= limit &&
-                                       !unread_is_full(s->config.unread);
-    return unread_allows(s->config.unread,
-                         is_small ? UNREAD_SMALL_REQUEST : UNREAD_LARGE_REQUEST,
+                                       !unread_is_full(s->config.budget);
+    return memory_allows(s->config.budget,
+                         is_small ? MEMORY_SMALL_REQUEST : MEMORY_LARGE_REQUEST,
                          s->buffered.sum, is_in_budget);
 }
 
@@ -41,7 +41,7 @@ bool grpc_buffered_count(struct grpc_call *c, size_t bytes)
     if (more == 0) {
         return true;
     }
-    unread_count_others(s->is_freed ? NULL : s->config.unread, more);
+    unread_count_others(s->is_freed ? NULL : s->config.budget, more);
     uint64_t client_bytes = tally_set(&s->buffered, &c->buffered,
                                       grpc_buffered_client_of(c), bytes);
     return more < 0 || grpc_buffered_fits(s, client_bytes);

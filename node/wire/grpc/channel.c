@@ -291,7 +291,7 @@ void grpc_channel_free(struct grpc_channel *ch)
     free(ch);
 }
 
-void grpc_channel_limit_memory(struct grpc_channel *ch, struct unread *u)
+void grpc_channel_limit_memory(struct grpc_channel *ch, struct memory_budget *u)
 {
-    ch->unread = u;
+    ch->budget = u;
 }

@@ -105,12 +105,12 @@ static bool grpc_client_has_memory(const struct grpc_client_call *c,
                                    size_t size)
 {
     size_t all = c->reader.body.size + size;
-    if (c->channel->unread == NULL || !c->reader.is_in_body ||
-        all <= UNREAD_LARGE_BYTES) {
+    if (c->channel->budget == NULL || !c->reader.is_in_body ||
+        all <= ADMIT_LARGE_BYTES) {
         return true;
     }
     int64_t wanted = (int64_t)(size + (c->stream.is_ended ? all : 0));
-    return unread_free_bytes(c->channel->unread, wanted) >= wanted;
+    return memory_reclaim(c->channel->budget, wanted) >= wanted;
 }
 
 void grpc_client_data(struct h2_stream *st, struct slice data)
@@ -120,7 +120,7 @@ void grpc_client_data(struct h2_stream *st, struct slice data)
         uint8_t flag = 0;
         struct slice message;
         if (!grpc_client_has_memory(c, data.size)) {
-            unread_refuse(c->channel->unread, REFUSAL_MEMORY, slice_str(""),
+            memory_refuse(c->channel->budget, REFUSAL_MEMORY, slice_str(""),
                           GRPC_NO_MEMORY_TEXT);
             buf_release(&c->reader.body);
             grpc_client_report(c, GRPC_ANSWERED, GRPC_RESOURCE_EXHAUSTED,

@@ -28,9 +28,9 @@ struct grpc_link {
 struct grpc_channel {
     struct loop *loop;
     struct net_address address;
-    struct grpc_server *local; /* NULL: connects to `address` */
-    struct unread *unread;     /* see grpc_channel_limit_memory() */
-    bool is_paused;            /* with `local`: responses are not handed over */
+    struct grpc_server *local;    /* NULL: connects to `address` */
+    struct memory_budget *budget; /* see grpc_channel_limit_memory() */
+    bool is_paused; /* with `local`: responses are not handed over */
     /* With `local`, grpc_call_conn_state() points here. */
     struct grpc_conn_state *state;
     uint64_t dial_timeout_ms;

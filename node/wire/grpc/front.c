@@ -202,7 +202,7 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_receive_drop_message(c);
     }
     for (struct h2_chunk *k = a->first; k; k = k->next) {
-        unread_count_used(c->server->config.unread, -grpc_relayed_bytes(k));
+        unread_count_used(c->server->config.budget, -grpc_relayed_bytes(k));
     }
     if (grpc_call_alive(c)) {
         grpc_reply_chunks(c, a->first);

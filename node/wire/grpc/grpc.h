@@ -73,7 +73,7 @@ struct grpc_header {
     struct slice value;
 };
 struct grpc_page_request {
-    struct unread *unread; /* the server's; may be NULL */
+    struct memory_budget *budget; /* the server's; may be NULL */
     struct slice method;
     struct slice path;
     struct slice authority;            /* empty: the host header has it */
@@ -109,7 +109,7 @@ struct grpc_charge {
 struct grpc_server_config {
     uint32_t message_bytes_max;      /* limit for received messages */
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
-    struct unread *unread; /* counts unread responses; NULL: no limit */
+    struct memory_budget *budget; /* counts unread responses; NULL: no limit */
     uint64_t keepalive_min_time_ms;
     uint64_t keepalive_interval_ms;
     uint64_t keepalive_timeout_ms;
@@ -330,7 +330,7 @@ void grpc_call_hand_over(struct grpc_call *c,
 enum grpc_yield {
     GRPC_RUN,
     GRPC_MAY_RETURN,  /* memory is short */
-    GRPC_MUST_RETURN, /* see unread_view_has_expired() */
+    GRPC_MUST_RETURN, /* see memory_view_has_expired() */
 };
 enum grpc_yield grpc_call_must_yield(const struct grpc_call *c);
 /* Has the I/O thread send messages of a stream. `work` is called there as
@@ -388,7 +388,8 @@ struct grpc_channel *grpc_channel_new_local(struct loop *l,
                                             struct grpc_server *server);
 /* For a server's own channel, whose responses it copies for its clients: a call
  * fails if there is no memory for that. */
-void grpc_channel_limit_memory(struct grpc_channel *ch, struct unread *u);
+void grpc_channel_limit_memory(struct grpc_channel *ch,
+                               struct memory_budget *u);
 #define GRPC_NO_MEMORY_TEXT                                               \
     "cofre: not enough memory to pass on the response; paginate, or add " \
     "memory. If the request was a write, it has been applied"

@@ -228,9 +228,9 @@ static void grpc_head_count(struct grpc_call *c)
     /* Heads cannot be evicted, so they leave half of the limit to messages. */
     bool is_in_budget = s->partial_bytes + more <= s->partial_bytes_max &&
                         s->head_bytes + more <= s->partial_bytes_max / 2;
-    if (!unread_allows(s->config.unread, UNREAD_LASTING, s->head_bytes,
+    if (!memory_allows(s->config.budget, MEMORY_LASTING, s->head_bytes,
                        is_in_budget)) {
-        unread_refuse(s->config.unread, REFUSAL_MEMORY,
+        memory_refuse(s->config.budget, REFUSAL_MEMORY,
                       slice_str(conn_remote(c->conn->conn)),
                       "too many open calls have long metadata");
         h2_stream_reset(&c->stream, NGHTTP2_ENHANCE_YOUR_CALM);

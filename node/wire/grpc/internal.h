@@ -237,7 +237,7 @@ struct grpc_server {
     struct timer *wheel_timer;
     uint64_t wheel_armed_ms; /* 0: not armed */
     struct timer *stop_timer;
-    struct timer *unread_timer; /* runs while `is_checking` */
+    struct timer *slow_reader_timer; /* runs while `is_checking` */
     bool is_checking;
     void (*drained)(void *ctx);
     void *drained_ctx;
@@ -363,13 +363,14 @@ void grpc_server_report_drained(struct grpc_server *s);
 /* Frees the server, after grpc_server_free(), when no call is left. */
 void grpc_server_release_if_unused(struct grpc_server *s);
 
-/* unread.c */
+/* slow_readers.c */
 /* Call it after output was queued: starts the checks if there is no room. */
-void grpc_unread_watch(struct grpc_server *s);
+void grpc_slow_readers_watch(struct grpc_server *s);
 /* Call after reading from a connection whose socket is full. Reading may be
  * paused. */
-void grpc_unread_note_backlog(struct grpc_conn *gc);
-void grpc_unread_check(void *server); /* the callback of unread_timer */
+void grpc_slow_readers_note_backlog(struct grpc_conn *gc);
+void grpc_slow_readers_check(
+    void *server); /* the callback of slow_reader_timer */
 
 /* deadline.c */
 void grpc_deadline_set(struct grpc_call *c, uint64_t timeout_ns);

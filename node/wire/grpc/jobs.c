@@ -48,7 +48,7 @@ static bool grpc_job_run(struct job *w)
 /* Runs the first slice, unless it has to wait. True: the job is complete. */
 static bool grpc_job_begin(struct job *w)
 {
-    return (unread_may_begin(w->call->server->config.unread) ||
+    return (memory_admits_read(w->call->server->config.budget) ||
             !grpc_call_alive(w->call)) &&
            grpc_job_run(w);
 }
@@ -94,14 +94,14 @@ static const void *grpc_job_owner_of(struct list *link)
 /* Runs a burst of the first slices that had to wait. Tenants take turns. */
 static void grpc_jobs_begin_new(struct grpc_front *f)
 {
-    const struct unread *u = f->server->config.unread;
+    const struct memory_budget *u = f->server->config.budget;
     grpc_jobs_begin_burst(f);
     for (uint64_t now_ms = clock_rough_ms();
          !list_empty(&f->new_jobs) && now_ms < f->burst_end_ms;
          now_ms = clock_rough_ms()) {
         struct job *w = container_of(f->new_jobs.next, struct job, link);
         const void *owner = w->owner;
-        if (!unread_view_has_expired(u, now_ms - w->queued_ms) &&
+        if (!memory_view_has_expired(u, now_ms - w->queued_ms) &&
             grpc_job_begin(w)) {
             grpc_job_free(w);
         } else {
@@ -125,7 +125,7 @@ static void grpc_jobs_run_first(struct grpc_front *f)
         grpc_job_free(w);
         list_turn(&f->jobs, owner, grpc_job_owner_of);
     } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
-               unread_may_begin(f->server->config.unread)) {
+               memory_admits_read(f->server->config.budget)) {
         w->slice_count = 0;
         list_remove(&w->link);
         list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
@@ -158,17 +158,17 @@ static void grpc_job_yield(struct job *w, enum grpc_yield yield)
  * if there is no room, or those of other tenants if only the first may grow. */
 static void grpc_jobs_give_back(struct grpc_front *f, bool has_room)
 {
-    const struct unread *u = f->server->config.unread;
+    const struct memory_budget *u = f->server->config.budget;
     const void *first = grpc_job_owner_of(f->jobs.next);
-    bool is_short = !unread_may_begin(u);
-    if (!is_short && !unread_views_expire(u)) {
+    bool is_short = !memory_admits_read(u);
+    if (!is_short && !memory_views_expire(u)) {
         return;
     }
     uint64_t now_ms = clock_rough_ms();
     list_each(it, next, &f->jobs)
     {
         struct job *w = container_of(it, struct job, link);
-        if (unread_view_has_expired(u, now_ms - w->queued_ms)) {
+        if (memory_view_has_expired(u, now_ms - w->queued_ms)) {
             grpc_job_yield(w, GRPC_MUST_RETURN);
         } else if (!has_room || (is_short && w->owner != first)) {
             grpc_job_yield(w, GRPC_MAY_RETURN);
@@ -180,9 +180,9 @@ void grpc_jobs_on_later(void *ctx)
 {
     struct grpc_front *f = ctx;
     grpc_jobs_begin_new(f);
-    bool has_room = unread_has_room(f->server->config.unread);
+    bool has_room = unread_has_room(f->server->config.budget);
     if (!has_room) {
-        unread_note_wait(f->server->config.unread);
+        memory_note_wait(f->server->config.budget);
     } else if (!list_empty(&f->jobs)) {
         grpc_jobs_run_first(f);
     }
@@ -192,7 +192,7 @@ void grpc_jobs_on_later(void *ctx)
     if (!list_empty(&f->new_jobs)) {
         timer_start(f->later, 0, 0);
     } else if (!list_empty(&f->jobs)) {
-        timer_start(f->later, has_room ? 0 : UNREAD_RETRY_MS, 0);
+        timer_start(f->later, has_room ? 0 : ADMIT_RETRY_MS, 0);
     }
 }
 

@@ -26,7 +26,7 @@ struct grpc_local {
     struct h2_chunk **last;
     size_t queued;      /* bytes in them */
     uint64_t delivered; /* bytes that the client has got */
-    struct unread_conn unread;
+    struct output_usage output;
     size_t low;       /* see grpc_call_on_drain() */
     bool is_watched;  /* the method waits for `low` */
     bool is_started;  /* the server has seen the call */
@@ -36,9 +36,9 @@ struct grpc_local {
 
 static void grpc_local_report(struct grpc_local *l)
 {
-    size_t before = l->unread.reported_own;
-    unread_report(l->server->config.unread, &l->unread);
-    l->server->local_bytes += (int64_t)l->unread.reported_own - (int64_t)before;
+    size_t before = l->output.reported_own;
+    output_usage_report(l->server->config.budget, &l->output);
+    l->server->local_bytes += (int64_t)l->output.reported_own - (int64_t)before;
 }
 
 void grpc_local_wake(struct grpc_local *l)
@@ -103,9 +103,9 @@ void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
     l->queued += h2_chunk_bytes(chunk);
     l->server->local_queued += h2_chunk_bytes(chunk);
     l->call->charge.local_bytes += h2_chunk_bytes(chunk);
-    h2_chunk_count(chunk, &l->unread);
+    h2_chunk_count(chunk, &l->output);
     grpc_local_report(l);
-    grpc_unread_watch(l->server);
+    grpc_slow_readers_watch(l->server);
     grpc_local_wake(l);
 }
 
@@ -138,7 +138,7 @@ static void grpc_local_close(struct grpc_local *l)
     grpc_call_end(c);
     h2_chunks_free(l->first, NULL);
     l->server->local_queued -= l->queued;
-    l->unread.bytes = l->unread.shared = 0;
+    l->output.bytes = l->output.shared = 0;
     grpc_local_report(l);
     list_remove(&l->link);
     list_remove(&l->ready_link);
@@ -196,16 +196,17 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
 static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
 {
     const struct grpc_server *s = c->server;
-    struct unread *u = s->config.unread;
-    if (u == NULL || unread_left(u) > u->max ||
+    struct memory_budget *u = s->config.budget;
+    if (u == NULL || memory_for_responses(u) > u->share ||
         atomic_load(&u->used) - s->local_bytes <=
-            (unread_is_strict(u) ? u->max : u->max / UNREAD_GRANTED_DIVISOR) ||
+            (memory_is_strict(u) ? u->share
+                                 : u->share / UNREAD_GRANTED_DIVISOR) ||
         unread_has_room(u) ||
         (s->config.may_copy && c->charge.account &&
          s->config.may_copy(c, bytes))) {
         return true;
     }
-    unread_note_wait(u);
+    memory_note_wait(u);
     return false;
 }
 
@@ -218,7 +219,7 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
     /* A unary response is freed while it is copied. */
     enum { UNARY_COPIES = 2, STREAM_COPIES = 4 };
     const struct grpc_server *s = l->server;
-    struct unread *u = s->config.unread;
+    struct memory_budget *u = s->config.budget;
     if (u == NULL || chunk->size < GRPC_PREFIX_BYTES) {
         return false; /* not the first chunk of a message */
     }
@@ -226,9 +227,9 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
         (uint64_t)get_be32(chunk->data + 1) *
         (grpc_call_is_unary(l->call) ? UNARY_COPIES : STREAM_COPIES);
     int64_t stuck = (int64_t)s->local_queued, most = s->local_bytes + u->shared;
-    return unread_request(u, bytes,
+    return memory_request(u, bytes,
                           -u->begun - (stuck < most ? stuck : most)) ==
-           UNREAD_WAIT;
+           MEMORY_WAIT;
 }
 
 static bool grpc_local_wait(struct grpc_local *l)
@@ -290,7 +291,7 @@ static void grpc_local_pass_responses(struct grpc_local *l)
         l->queued -= h2_chunk_bytes(chunk);
         l->server->local_queued -= h2_chunk_bytes(chunk);
         l->delivered += h2_chunk_bytes(chunk);
-        h2_chunk_uncount(chunk, &l->unread);
+        h2_chunk_uncount(chunk, &l->output);
         if (chunk->size) {
             grpc_client_data(&client->stream,
                              slice_of(chunk->data, chunk->size));
@@ -347,7 +348,7 @@ void grpc_local_on_timer(void *server)
     if (list_empty(&s->ready_locals) && list_empty(&s->waiting_locals)) {
         timer_stop(s->local_timer);
     } else if (list_empty(&s->ready_locals)) {
-        timer_start(s->local_timer, s->copied_bytes ? 0 : UNREAD_RETRY_MS, 0);
+        timer_start(s->local_timer, s->copied_bytes ? 0 : ADMIT_RETRY_MS, 0);
     }
 }
 
@@ -368,16 +369,16 @@ void grpc_local_close_stalled(struct grpc_server *s)
     list_each(it, next, &s->locals)
     {
         struct grpc_local *l = container_of(it, struct grpc_local, link);
-        l->unread.is_held_back = grpc_local_is_reading(l);
+        l->output.is_held_back = grpc_local_is_reading(l);
         grpc_local_report(l);
-        if (l->unread.is_held_back) {
-            l->unread.stalled = 0;
-        } else if (unread_is_stalled(s->config.unread, &l->unread,
-                                     l->delivered)) {
+        if (l->output.is_held_back) {
+            l->output.stalled = 0;
+        } else if (slow_reader_must_close(s->config.budget, &l->output,
+                                          l->delivered)) {
             struct slice client = grpc_call_metadata(l->call, GRPC_CLIENT_KEY);
-            unread_log_closed(s->config.unread,
-                              client.data ? (const char *)client.data : "",
-                              l->unread.bytes);
+            slow_reader_log(s->config.budget,
+                            client.data ? (const char *)client.data : "",
+                            l->output.bytes);
             grpc_local_close(l);
         }
     }

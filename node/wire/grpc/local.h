@@ -25,7 +25,7 @@ void grpc_local_watch_drain(struct grpc_local *l, size_t low);
 void grpc_local_on_timer(void *server);
 void grpc_local_finish_all(struct grpc_server *s, enum grpc_code code,
                            const char *text);
-/* Closes the calls for which unread_is_stalled() is true. */
+/* Closes the calls for which slow_reader_must_close() is true. */
 void grpc_local_close_stalled(struct grpc_server *s);
 void grpc_local_close_all(struct grpc_server *s);
 

@@ -42,7 +42,7 @@ bool grpc_page_begin(struct grpc_call *c)
         .path = h->path,
         .authority = h->authority,
         .headers = h->content_type.size ? &type : c->metadata,
-        .unread = c->server->config.unread,
+        .budget = c->server->config.budget,
         .remote = conn_remote(c->conn->conn),
     };
     c->is_finished = true; /* no gRPC status will follow */

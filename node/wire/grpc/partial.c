@@ -31,22 +31,22 @@ static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
     bool is_over_budget = s->partial_bytes > limit ||
                           (s->partial_bytes > limit / 2 &&
                            s->partial_bytes > s->pinned_bytes + reserve / 2 &&
-                           unread_is_full(s->config.unread));
-    const struct unread *u = s->config.unread;
+                           unread_is_full(s->config.budget));
+    const struct memory_budget *u = s->config.budget;
     /* On a small node, the limit is most of the memory. Uploads that wait do
      * not grow, so they get some more. */
-    if (sixteenths == 0 && !unread_is_strict(u)) {
-        size_t max = (size_t)u->max, waiting = s->uploads.waiting_bytes;
+    if (sixteenths == 0 && !memory_is_strict(u)) {
+        size_t max = (size_t)u->share, waiting = s->uploads.waiting_bytes;
         is_over_budget |=
             s->partial_bytes > 2 * max + (waiting < max ? waiting : max);
     }
     /* Rejecting small requests cannot make up for pinned ones. The division
      * makes evictions begin before new requests are rejected. */
-    return sixteenths ? !unread_allows(s->config.unread, UNREAD_SMALL_REQUEST,
+    return sixteenths ? !memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
                                        (s->partial_bytes - s->pinned_bytes) /
                                            sixteenths,
                                        !is_over_budget)
-                      : !unread_allows(s->config.unread, UNREAD_LARGE_REQUEST,
+                      : !memory_allows(s->config.budget, MEMORY_LARGE_REQUEST,
                                        s->partial_bytes, !is_over_budget);
 }
 
@@ -72,7 +72,7 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         list_remove(&p->link);
     }
     int64_t more = (int64_t)bytes - (int64_t)p->bytes;
-    unread_count_others(s->is_freed ? NULL : s->config.unread, more);
+    unread_count_others(s->is_freed ? NULL : s->config.budget, more);
     s->partial_bytes += (size_t)more;
     s->pinned_bytes += (evict ? 0 : bytes) - (p->evict ? 0 : p->bytes);
     p->bytes = bytes;
@@ -83,11 +83,11 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                !s->is_freed) {
         s->checks_stale = true;
         s->waits_before =
-            s->config.unread ? atomic_load(&s->config.unread->waits) : 0;
+            s->config.budget ? atomic_load(&s->config.budget->waits) : 0;
         timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
     }
     if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES &&
-        grpc_partial_exceeds_grant(s) && unread_is_full(s->config.unread)) {
+        grpc_partial_exceeds_grant(s) && unread_is_full(s->config.budget)) {
         return false;
     }
     if (bytes <= TINY_BYTES || more <= 0) {
@@ -102,13 +102,13 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
 static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
                                                      bool has_waited)
 {
-    const struct unread *u = s->config.unread;
+    const struct memory_budget *u = s->config.budget;
     bool is_crowded = grpc_partial_is_crowded(s);
-    bool is_short =
-        u && grpc_partial_exceeds_grant(s) &&
-        (unread_is_full(u) ||
-         (has_waited &&
-          unread_spare(u) < (unread_is_strict(u) ? 3 * u->max : u->max / 2)));
+    bool is_short = u && grpc_partial_exceeds_grant(s) &&
+                    (unread_is_full(u) ||
+                     (has_waited &&
+                      unread_spare(u) <
+                          (memory_is_strict(u) ? 3 * u->share : u->share / 2)));
     list_each(it, next, &s->partials)
     {
         struct grpc_partial *p = container_of(it, struct grpc_partial, link);
@@ -148,7 +148,7 @@ void grpc_partial_evict(void *server)
 {
     struct grpc_server *s = server;
     uint32_t waits =
-        s->config.unread ? atomic_load(&s->config.unread->waits) : 0;
+        s->config.budget ? atomic_load(&s->config.budget->waits) : 0;
     bool has_waited = waits != s->waits_before;
     s->waits_before = waits;
     for (struct grpc_partial *p;
@@ -170,8 +170,8 @@ static void grpc_call_evict(struct grpc_partial *p)
  * limit is more than the usual eighth of the memory. */
 static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 {
-    const struct unread *u = c->server->config.unread;
-    bool is_tight = u && u->max && u->max < GRPC_PARTIAL_BYTES_MIN;
+    const struct memory_budget *u = c->server->config.budget;
+    bool is_tight = u && u->share && u->share < GRPC_PARTIAL_BYTES_MIN;
     size_t metadata = c->head_bytes ? GRPC_LONG_HEAD_BYTES : c->arena.used;
     return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
 }

@@ -44,7 +44,7 @@ static void grpc_call_refuse(struct grpc_call *c, enum refusal_reason reason,
                              const char *text)
 {
     if (grpc_call_alive(c)) {
-        unread_refuse(c->server->config.unread, reason, grpc_call_address(c),
+        memory_refuse(c->server->config.budget, reason, grpc_call_address(c),
                       text);
     }
     grpc_finish(c, GRPC_RESOURCE_EXHAUSTED, text);
@@ -70,7 +70,7 @@ static void grpc_receive_inflate(struct grpc_call *c, struct slice message)
     size_t ordinary = RATIO * message.size + SMALL_BYTES;
     grpc_gzip_renew(s);
     bool is_rationed = s->swollen_bytes > SWOLLEN_BYTES_MAX && ordinary < max &&
-                       unread_is_strict(s->config.unread);
+                       memory_is_strict(s->config.budget);
     buf_release(&c->copy);
     c->copy.max = is_rationed ? ordinary : max;
     int err = grpc_gzip_unpack(message, &c->copy, &why);

@@ -190,13 +190,13 @@ void grpc_send_parts(struct grpc_call *c, struct slice head,
         memcpy(chunk->data + GRPC_PREFIX_BYTES, head.data, head.size);
     }
     if (count) {
-        h2_chunk_set_tail(chunk, parts[0], c->server->config.unread);
+        h2_chunk_set_tail(chunk, parts[0], c->server->config.budget);
     }
     grpc_reply_write_chunk(c, chunk, size);
     for (size_t i = 1; i < count; i++) {
         struct h2_chunk *more =
             h2_chunk_new(grpc_call_is_unary(c) ? &c->arena : NULL, 0);
-        h2_chunk_set_tail(more, parts[i], c->server->config.unread);
+        h2_chunk_set_tail(more, parts[i], c->server->config.budget);
         grpc_reply_put_chunk(c, more);
     }
 }

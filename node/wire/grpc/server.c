@@ -16,9 +16,9 @@ static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
     const struct grpc_server *s = gc->server;
     uint64_t bytes = (uint64_t)s->call_count * GRPC_IDLE_CALL_BYTES;
     if (h2_conn_stream_count(gc->h2) >= GRPC_FEW_STREAMS &&
-        !unread_allows(s->config.unread, UNREAD_SMALL_REQUEST, bytes,
+        !memory_allows(s->config.budget, MEMORY_SMALL_REQUEST, bytes,
                        bytes <= s->partial_bytes_max)) {
-        unread_refuse(s->config.unread, REFUSAL_MEMORY,
+        memory_refuse(s->config.budget, REFUSAL_MEMORY,
                       slice_str(conn_remote(gc->conn)),
                       "too many calls are open");
         return NULL;
@@ -57,7 +57,7 @@ static void grpc_server_on_output(void *ctx)
     if (conn_backlog(gc->conn)) {
         h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
     }
-    grpc_unread_watch(gc->server);
+    grpc_slow_readers_watch(gc->server);
 }
 
 void grpc_server_leave(struct grpc_conn *gc, uint32_t code, const char *debug)
@@ -135,7 +135,7 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     if (h2_conn_recv(gc->h2, data) != 0) {
         conn_close(gc->conn, true);
     } else if (conn_backlog(gc->conn)) {
-        grpc_unread_note_backlog(gc);
+        grpc_slow_readers_note_backlog(gc);
     }
     grpc_tables_count(gc);
     if (gc->server->front) {
@@ -195,7 +195,7 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
-    unread_count_others(gc->server->config.unread, -GRPC_CONNECTION_BYTES);
+    unread_count_others(gc->server->config.budget, -GRPC_CONNECTION_BYTES);
     grpc_tables_forget(gc);
     gc->server->stats.closed_count++;
     free(gc);
@@ -252,8 +252,8 @@ struct grpc_server *grpc_server_new(struct loop *l,
     s->loop = l;
     s->config = *config;
     s->partial_bytes_max = GRPC_PARTIAL_BYTES_MIN;
-    if (config->unread && config->unread->max > GRPC_PARTIAL_BYTES_MIN) {
-        s->partial_bytes_max = (size_t)config->unread->max;
+    if (config->budget && config->budget->share > GRPC_PARTIAL_BYTES_MIN) {
+        s->partial_bytes_max = (size_t)config->budget->share;
     }
     list_init(&s->conns);
     list_init(&s->peers);
@@ -270,7 +270,7 @@ struct grpc_server *grpc_server_new(struct loop *l,
     wheel_init(&s->wheel, loop_now_ms(l));
     s->wheel_timer = timer_new(l, grpc_deadline_fire, s);
     s->trim_timer = timer_new(l, grpc_call_trim_slowly, s);
-    s->unread_timer = timer_new(l, grpc_unread_check, s);
+    s->slow_reader_timer = timer_new(l, grpc_slow_readers_check, s);
     grpc_methods_build(s);
     s->method_stats =
         mem_zalloc(config->method_count * sizeof *s->method_stats);
@@ -293,9 +293,9 @@ static bool grpc_server_admit_conn(struct grpc_server *s, const struct conn *c)
     /* The margin is lower than that of watches, so that an operator can still
      * connect when those have filled the memory. */
     bool fits =
-        unread_allows(s->config.unread, UNREAD_LARGE_REQUEST, bytes, true);
+        memory_allows(s->config.budget, MEMORY_LARGE_REQUEST, bytes, true);
     if (!fits) {
-        unread_refuse(s->config.unread, REFUSAL_CONNECTIONS,
+        memory_refuse(s->config.budget, REFUSAL_CONNECTIONS,
                       slice_str(conn_remote(c)),
                       "there is no memory for another connection");
     }
@@ -319,7 +319,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     grpc_peer_open(gc);
     struct h2_config config = {
         .concurrent_streams_max = s->config.concurrent_streams_max,
-        .unread = s->config.unread,
+        .budget = s->config.budget,
         .memory = &s->h2_memory,
         .initial_window_bytes = grpc_upload_window(s),
         .events = &events,
@@ -328,7 +328,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     gc->h2 = h2_conn_new(&config);
     list_append(&s->conns, &gc->link);
     s->stats.connection_count++;
-    unread_count_others(s->config.unread, GRPC_CONNECTION_BYTES);
+    unread_count_others(s->config.budget, GRPC_CONNECTION_BYTES);
     conn_set_handler(c, &handler, gc);
     if (s->config.keepalive_interval_ms) {
         gc->keepalive = timer_new(s->loop, grpc_server_on_keepalive, gc);
@@ -427,7 +427,7 @@ void grpc_server_free(struct grpc_server *s)
     grpc_call_trim(s, 0);
     timer_free(s->wheel_timer);
     timer_free(s->trim_timer);
-    timer_free(s->unread_timer);
+    timer_free(s->slow_reader_timer);
     timer_free(s->stop_timer);
     grpc_server_release_if_unused(s);
 }

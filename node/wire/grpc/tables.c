@@ -19,7 +19,7 @@ enum {
 
 static void grpc_tables_set_bytes(struct grpc_conn *gc, size_t bytes)
 {
-    unread_count_others(gc->server->config.unread,
+    unread_count_others(gc->server->config.budget,
                         (int64_t)bytes - (int64_t)gc->table_bytes);
     gc->table_bytes = bytes;
 }
@@ -34,20 +34,20 @@ void grpc_tables_forget(struct grpc_conn *gc)
 void grpc_tables_enforce(struct grpc_conn *gc)
 {
     const struct grpc_server *s = gc->server;
-    const struct unread *u = s->config.unread;
-    if (gc->table_bytes == 0 || u == NULL || u->max == 0 ||
-        !(unread_is_strict(u) || unread_is_full(u))) {
+    const struct memory_budget *u = s->config.budget;
+    if (gc->table_bytes == 0 || u == NULL || u->share == 0 ||
+        !(memory_is_strict(u) || unread_is_full(u))) {
         return;
     }
     /* Each thread sees only its own connections. */
     uint32_t threads = s->front ? s->front->relay->count : 1;
-    size_t most = (size_t)u->max / LIMIT_DIVISOR / threads;
+    size_t most = (size_t)u->share / LIMIT_DIVISOR / threads;
     size_t total = gc->table_bytes;
     for (struct list *it = s->conns.prev; it != &s->conns; it = it->prev) {
         struct grpc_conn *other = container_of(it, struct grpc_conn, link);
         if (other != gc && other->table_bytes && other->client == gc->client &&
             (total += other->table_bytes) > most) {
-            unread_refuse(s->config.unread, REFUSAL_CONNECTIONS,
+            memory_refuse(s->config.budget, REFUSAL_CONNECTIONS,
                           slice_str(conn_remote(other->conn)),
                           "its client has made bursts of thousands of "
                           "concurrent calls on too many connections");

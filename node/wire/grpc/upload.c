@@ -18,12 +18,12 @@ enum {
 
 uint32_t grpc_upload_window(const struct grpc_server *s)
 {
-    const struct unread *u = s->config.unread;
+    const struct memory_budget *u = s->config.budget;
     if (u == NULL || u->measure == NULL ||
-        u->max / WINDOWS > H2_STREAM_WINDOW_BYTES) {
+        u->share / WINDOWS > H2_STREAM_WINDOW_BYTES) {
         return H2_STREAM_WINDOW_BYTES;
     }
-    uint32_t bytes = (uint32_t)(u->max / WINDOWS);
+    uint32_t bytes = (uint32_t)(u->share / WINDOWS);
     return bytes > WINDOW_BYTES_MIN ? bytes : WINDOW_BYTES_MIN;
 }
 
@@ -34,7 +34,7 @@ void grpc_upload_forget(struct grpc_call *c)
         s->uploads.waiting_bytes -= grpc_upload_window(s);
         list_remove(&c->upload_link);
     } else if (c->upload == GRPC_UPLOAD_RESERVED) {
-        s->config.unread->uploads -= c->reader.length;
+        s->config.budget->uploads -= c->reader.length;
         list_remove(&c->upload_link);
     }
     c->upload = GRPC_UPLOAD_UNLIMITED;
@@ -46,7 +46,7 @@ static void grpc_upload_admit(struct grpc_call *c)
     grpc_upload_forget(c);
     c->upload = GRPC_UPLOAD_RESERVED;
     c->upload_ms = loop_now_ms(s->loop);
-    s->config.unread->uploads += c->reader.length;
+    s->config.budget->uploads += c->reader.length;
     list_append(&s->uploads.reserved, &c->upload_link);
     h2_stream_pause(&c->stream, false);
     h2_stream_widen(&c->stream);
@@ -58,7 +58,7 @@ void grpc_upload_on_timer(void *server)
 {
     struct grpc_server *s = server;
     struct grpc_uploads *all = &s->uploads;
-    const struct unread *u = s->config.unread;
+    const struct memory_budget *u = s->config.budget;
     all->round++;
     list_each(it, next, &all->reserved)
     {
@@ -70,20 +70,20 @@ void grpc_upload_on_timer(void *server)
             c->conn->upload_round = all->round;
         }
     }
-    int64_t limit = unread_uploads_max(u);
+    int64_t limit = memory_uploads_max(u);
     list_each(it, next, &all->waiting)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
         bool is_first = c->conn->upload_round != all->round;
-        if (u->uploads < limit + (is_first ? u->max / 4 : 0)) {
+        if (u->uploads < limit + (is_first ? u->share / 4 : 0)) {
             c->conn->upload_round = all->round;
             grpc_upload_admit(c);
         }
     }
     if (!list_empty(&all->waiting)) {
-        timer_start(all->timer, UNREAD_RETRY_MS, 0);
+        timer_start(all->timer, ADMIT_RETRY_MS, 0);
     } else if (!list_empty(&all->reserved)) {
-        timer_start(all->timer, UNREAD_CHECK_MS, 0);
+        timer_start(all->timer, ADMIT_CHECK_MS, 0);
     }
 }
 
@@ -101,7 +101,7 @@ void grpc_upload_check(struct grpc_call *c)
     }
     /* Budgets protect tenants from each other, which a common queue would not.
      */
-    if (!is_single || unread_is_strict(s->config.unread)) {
+    if (!is_single || memory_is_strict(s->config.budget)) {
         c->upload = GRPC_UPLOAD_UNLIMITED;
         h2_stream_widen(&c->stream);
         return;

@@ -289,7 +289,7 @@ struct h2_conn *h2_conn_new(const struct h2_config *config)
     c->events = config->events;
     c->ctx = config->ctx;
     c->is_client = config->is_client;
-    c->unread = config->unread;
+    c->budget = config->budget;
     c->initial_window_bytes = config->initial_window_bytes
                                   ? config->initial_window_bytes
                                   : H2_STREAM_WINDOW_BYTES;
@@ -319,8 +319,8 @@ void h2_conn_free(struct h2_conn *c)
         h2_conn_close_stream(
             c, container_of(c->streams.next, struct h2_stream, link), H2_LOST);
     }
-    c->own_unread.bytes -= c->frame_bytes;
-    unread_report(c->unread, &c->own_unread);
+    c->own_output.bytes -= c->frame_bytes;
+    output_usage_report(c->budget, &c->own_output);
     nghttp2_session_del(c->ng);
     free(c);
 }
@@ -363,7 +363,7 @@ bool h2_conn_send(struct h2_conn *c, struct buf *out, size_t room)
     }
     c->out = NULL;
     bool answers = h2_ping_check(c);
-    unread_report(c->unread, &c->own_unread);
+    output_usage_report(c->budget, &c->own_output);
     return h2_conn_report_drained(c) || answers || out->size >= c->limit;
 }
 
@@ -416,22 +416,22 @@ uint32_t h2_conn_stream_count_peak(const struct h2_conn *c)
 
 size_t h2_conn_unread(const struct h2_conn *c)
 {
-    return c->own_unread.bytes;
+    return c->own_output.bytes;
 }
 
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes)
 {
     size_t all = h2_conn_frame_count(c) * bytes;
-    if (c->unread && all != c->frame_bytes) {
-        c->own_unread.bytes += all - c->frame_bytes;
+    if (c->budget && all != c->frame_bytes) {
+        c->own_output.bytes += all - c->frame_bytes;
         c->frame_bytes = all;
-        unread_report(c->unread, &c->own_unread);
+        output_usage_report(c->budget, &c->own_output);
     }
 }
 
 bool h2_conn_is_stalled(struct h2_conn *c)
 {
-    return unread_is_stalled(c->unread, &c->own_unread, c->output_bytes);
+    return slow_reader_must_close(c->budget, &c->own_output, c->output_bytes);
 }
 
 void h2_conn_each(struct h2_conn *c,

@@ -17,11 +17,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/admission/memory.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/list.h"
-#include "base/unread.h"
 
 enum {
     H2_STREAM_WINDOW_BYTES = 1 << 20,
@@ -42,8 +42,8 @@ struct h2_conn;
 /* A piece of output: `size` bytes here, then `tail`. */
 struct h2_chunk {
     struct h2_chunk *next;
-    struct bytes *tail;    /* may be NULL */
-    struct unread *unread; /* where the tail is counted; may be NULL */
+    struct bytes *tail;           /* may be NULL */
+    struct memory_budget *budget; /* where the tail is counted; may be NULL */
     uint32_t size;
     bool is_heap; /* freed after it is sent; false: in an arena */
     uint8_t data[];
@@ -55,7 +55,7 @@ struct h2_chunk *h2_chunk_new(struct arena *a, size_t size);
 void h2_chunk_free(struct h2_chunk *c);
 /* Takes a reference to `tail`, and counts it in `u`, which may be NULL. */
 void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail,
-                       struct unread *u);
+                       struct memory_budget *u);
 
 /* The bytes to be sent. */
 static inline size_t h2_chunk_bytes(const struct h2_chunk *c)
@@ -65,14 +65,14 @@ static inline size_t h2_chunk_bytes(const struct h2_chunk *c)
 
 /* Adds the chunk to the unread output of a connection. */
 static inline void h2_chunk_count(const struct h2_chunk *c,
-                                  struct unread_conn *to)
+                                  struct output_usage *to)
 {
     to->bytes += sizeof *c + h2_chunk_bytes(c);
     to->shared += h2_chunk_bytes(c) - c->size;
 }
 
 static inline void h2_chunk_uncount(const struct h2_chunk *c,
-                                    struct unread_conn *from)
+                                    struct output_usage *from)
 {
     from->bytes -= sizeof *c + h2_chunk_bytes(c);
     from->shared -= h2_chunk_bytes(c) - c->size;
@@ -151,7 +151,7 @@ struct h2_config {
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
     uint32_t initial_window_bytes;   /* 0: H2_STREAM_WINDOW_BYTES */
     /* Counts the output of all connections; may be NULL. */
-    struct unread *unread;
+    struct memory_budget *budget;
     /* Only for a server, and it must outlive the connection; may be NULL. */
     struct h2_memory *memory;
     const struct h2_events *events;
@@ -188,12 +188,12 @@ uint32_t h2_conn_head_bytes_max(const struct h2_conn *c);
 /* Number of HEADERS and DATA frames sent. */
 uint32_t h2_conn_sent_count(const struct h2_conn *c);
 /* The memory of the connection's output queues, counted only if
- * h2_config.unread is set. */
+ * h2_config.budget is set. */
 size_t h2_conn_unread(const struct h2_conn *c);
 /* Counts so many bytes as unread for each frame that is queued now. */
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes);
-/* Call every UNREAD_CHECK_MS while there is no room for responses. True: the
- * connection should be closed, see unread_is_stalled(). */
+/* Call every ADMIT_CHECK_MS while there is no room for responses. True: the
+ * connection should be closed, see slow_reader_must_close(). */
 bool h2_conn_is_stalled(struct h2_conn *c);
 /* Calls `visit` for each stream, which may end or reset the stream, but not
  * free it. */

@@ -9,13 +9,13 @@ struct h2_conn {
     const struct h2_events *events;
     void *ctx;
     struct list streams;
-    struct list drained;       /* streams whose on_drain is due */
-    struct buf *out;           /* during h2_conn_send() */
-    size_t limit;              /* soft limit for out->size */
-    struct h2_stream *current; /* the last one looked up */
-    struct unread *unread;     /* NULL: not counted */
-    struct unread_conn own_unread;
-    /* h2_conn_count_frames() has added this much to own_unread.bytes. */
+    struct list drained;          /* streams whose on_drain is due */
+    struct buf *out;              /* during h2_conn_send() */
+    size_t limit;                 /* soft limit for out->size */
+    struct h2_stream *current;    /* the last one looked up */
+    struct memory_budget *budget; /* NULL: not counted */
+    struct output_usage own_output;
+    /* h2_conn_count_frames() has added this much to own_output.bytes. */
     size_t frame_bytes;
     uint64_t output_bytes; /* DATA that was sent, ever */
     uint64_t
@@ -57,8 +57,8 @@ void h2_stream_drop_output(struct h2_stream *st);
 static inline void h2_conn_count_sent(struct h2_conn *c,
                                       const struct h2_chunk *k)
 {
-    if (c->unread) {
-        h2_chunk_uncount(k, &c->own_unread);
+    if (c->budget) {
+        h2_chunk_uncount(k, &c->own_output);
     }
 }
 

@@ -19,16 +19,17 @@ struct h2_chunk *h2_chunk_new(struct arena *a, size_t size)
     return c;
 }
 
-void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail, struct unread *u)
+void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail,
+                       struct memory_budget *u)
 {
     c->tail = bytes_ref(tail);
-    c->unread = u;
-    unread_share(u, tail);
+    c->budget = u;
+    memory_count_shared(u, tail);
 }
 
 void h2_chunk_free(struct h2_chunk *c)
 {
-    unread_unshare(c->unread, c->tail);
+    memory_uncount_shared(c->budget, c->tail);
     bytes_unref(c->tail);
     if (c->is_heap) {
         free(c);
@@ -54,10 +55,10 @@ void h2_stream_init(struct h2_stream *st)
 static void h2_stream_count_unread(const struct h2_stream *st,
                                    const struct h2_chunk *c)
 {
-    struct unread_conn *own = &st->conn->own_unread;
+    struct output_usage *own = &st->conn->own_output;
     h2_chunk_count(c, own);
-    if (own->bytes >= own->reported + UNREAD_REPORT_BYTES) {
-        unread_report(st->conn->unread, own);
+    if (own->bytes >= own->reported + ADMIT_SMALL_BYTES) {
+        output_usage_report(st->conn->budget, own);
     }
 }
 
@@ -246,7 +247,7 @@ void h2_stream_write(struct h2_stream *st, struct h2_chunk *c)
     *st->last = c;
     st->last = &c->next;
     st->queued += h2_chunk_bytes(c);
-    if (st->conn && st->conn->unread) {
+    if (st->conn && st->conn->budget) {
         h2_stream_count_unread(st, c);
     }
     st->is_above = st->is_watched && st->queued > st->low;

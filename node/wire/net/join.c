@@ -23,8 +23,8 @@ struct side {
     struct buf out;    /* bytes to send to `conn` */
     bool is_paused;
     /* Only for a client of conn_decrypt(): */
-    struct unread *limit;
-    struct unread_conn unread;
+    struct memory_budget *limit;
+    struct output_usage output;
     struct timer *timer; /* runs net_join_check_client() */
     bool is_checking;
     size_t input_bytes; /* counted in `limit`: read, and not passed on yet */
@@ -49,15 +49,15 @@ static void net_join_count_input(struct side *s)
 
 static void net_join_count_unread(struct side *s)
 {
-    s->unread.bytes = net_join_unsent(s);
-    unread_report(s->limit, &s->unread);
+    s->output.bytes = net_join_unsent(s);
+    output_usage_report(s->limit, &s->output);
     net_join_count_input(s);
     bool must_check =
-        s->unread.bytes || s->input_bytes || s->is_paused || s->conn == NULL;
+        s->output.bytes || s->input_bytes || s->is_paused || s->conn == NULL;
     if (!must_check) {
         timer_stop(s->timer);
     } else if (!s->is_checking) {
-        timer_start(s->timer, UNREAD_CHECK_MS, UNREAD_CHECK_MS);
+        timer_start(s->timer, ADMIT_CHECK_MS, ADMIT_CHECK_MS);
     }
     s->is_checking = must_check;
 }
@@ -84,9 +84,9 @@ static void net_join_check_client(void *ctx)
     } else if (net_join_has_hung_up(s)) {
         conn_close(s->conn, false);
     } else if (!unread_has_room(s->limit) &&
-               unread_is_stalled(s->limit, &s->unread,
-                                 s->queued - s->unread.bytes)) {
-        unread_log_closed(s->limit, conn_remote(s->conn), s->unread.bytes);
+               slow_reader_must_close(s->limit, &s->output,
+                                      s->queued - s->output.bytes)) {
+        slow_reader_log(s->limit, conn_remote(s->conn), s->output.bytes);
         conn_close(s->conn, false);
     }
 }
@@ -191,7 +191,7 @@ void conn_join(struct conn *a, struct conn *b)
     net_join_new(a, b);
 }
 
-struct conn *conn_decrypt(struct conn *c, struct unread *u)
+struct conn *conn_decrypt(struct conn *c, struct memory_budget *u)
 {
     static const struct conn_handler requests = {.on_data = net_join_on_data,
                                                  .on_flush = net_join_on_flush,

@@ -20,9 +20,9 @@
 #include <sys/socket.h>
 #include <uv.h>
 
+#include "base/admission/memory.h"
 #include "base/buf.h"
 #include "base/list.h"
-#include "base/unread.h"
 
 struct loop;
 
@@ -216,7 +216,7 @@ int conn_detach_fd(struct conn *c);
  * closed. A half-close by the client is forwarded. Once `c` has
  * closed, the pair soon closes, even if its last bytes are unread. Bytes that
  * wait in either direction count in `u`, which may be NULL. */
-struct conn *conn_decrypt(struct conn *c, struct unread *u);
+struct conn *conn_decrypt(struct conn *c, struct memory_budget *u);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the
  * thread of the connection's loop and before any on_data. `arrived` is not

@@ -158,7 +158,7 @@ const char *liveness_find_leak(const struct node *n)
         return #counter; \
     }
     const struct api *a = n->api;
-    const struct unread *u = &n->unread;
+    const struct memory_budget *u = &n->budget;
     struct watch_stats watches;
     watch_get_stats(n->store.watch, &watches);
     CHECK(watches.stream_count || watches.watcher_count || watches.key_bytes);

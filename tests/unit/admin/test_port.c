@@ -33,7 +33,7 @@ struct fixture {
     struct admin_request *held[PLACES];
     int held_count;
     uint64_t started_ms;
-    struct unread unread;
+    struct memory_budget budget;
 };
 
 static void route(void *ctx, struct admin_request *rq, const char *method,
@@ -98,7 +98,7 @@ static void start_with(struct fixture *f, uint64_t memory_bytes)
     struct admin_config config = {.callbacks = {.route = route, .ctx = f},
                                   .loop = f->loop,
                                   .api = &api,
-                                  .unread = &f->unread,
+                                  .budget = &f->budget,
                                   .host_whitelist = "*",
                                   .memory_bytes = memory_bytes};
     assert_int_equal(admin_new(&config, &f->admin), 0);
@@ -307,8 +307,8 @@ static void test_a_short_response_counts_until_it_is_sent(void **state)
         turn(&f);
     }
     admin_answer(f.held[0], 200, "text/plain", slice_of(body, sizeof body));
-    assert_int_equal(unread_total(&f.unread), sizeof body);
-    while (unread_total(&f.unread) != 0) {
+    assert_int_equal(memory_unread(&f.budget), sizeof body);
+    while (memory_unread(&f.budget) != 0) {
         turn(&f);
     }
     close(fd);

@@ -10,15 +10,15 @@ enum {
     KEPT_BYTES_MAX = 32 << 10, /* the call's arena, with a decoded Txn */
 };
 
-static struct unread unread;
+static struct memory_budget budget;
 
 static int finished_set_up(void **state)
 {
     static const uint8_t value[VALUE_BYTES];
     arena_init(&tx_arena);
     world_new(state);
-    unread = (struct unread){.max = 8 << 20};
-    fake.api->config.unread = &unread;
+    budget = (struct memory_budget){.share = 8 << 20};
+    fake.api->config.budget = &budget;
     fake.api->config.txn_ops_max = 128;
     fake.api->config.request_bytes_max = 1 << 20;
     mvcc_begin(fake.store.mvcc);
@@ -57,7 +57,7 @@ static void expect_little_kept(struct grpc_call *c, const void *request,
         api_later_fire(fake.api);
     }
     assert_int_equal(c->code, code);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
     buf_release(&c->sent);
     size_t before = __sanitizer_get_current_allocated_bytes();
     call_end(c);
@@ -71,7 +71,7 @@ static void a_failed_range(void **state)
     Pb__RangeRequest q = all_keys();
     call_init(&c, "/etcdserverpb.KV/Range");
     c.is_local = true;
-    unread.max = 256 << 10;
+    budget.share = 256 << 10;
     expect_little_kept(&c, &q, GRPC_RESOURCE_EXHAUSTED);
 }
 

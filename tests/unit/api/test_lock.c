@@ -335,11 +335,11 @@ static void observing_a_burst(void **state)
 
 static void observing_a_long_key_needs_room_for_it(void **state)
 {
-    static struct unread unread = {.max = 2 << 20};
+    static struct memory_budget budget = {.share = 2 << 20};
     static char key[(1 << 20) + 2] = "e/";
     struct grpc_call o;
     memset(key + 2, 'k', sizeof key - 2);
-    fake.api->config.unread = &unread;
+    fake.api->config.budget = &budget;
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_of(key, sizeof key), slice_str(""), 0,
              NULL);

@@ -329,12 +329,12 @@ static void unflushed_keys_count_no_more_than_flushed_ones(void **state)
 
 static bool views_expire_at(uint64_t quota_bytes)
 {
-    struct unread unread = {0};
+    struct memory_budget budget = {0};
     fake.api->config.quota_bytes = quota_bytes;
-    fake.api->config.unread = &unread;
+    fake.api->config.budget = &budget;
     api_quota_tick(fake.api);
-    fake.api->config.unread = NULL;
-    return unread.views_expire;
+    fake.api->config.budget = NULL;
+    return budget.views_expire;
 }
 
 static void with_a_quota_many_free_pages_make_views_expire(void **state)

@@ -5,7 +5,7 @@
 
 enum { CALLS = 100, VALUE_BYTES = 1 << 20, LEASED_KEYS = 20000 };
 
-static struct unread unread;
+static struct memory_budget budget;
 static struct grpc_call calls[CALLS];
 static uint8_t zeros[VALUE_BYTES];
 
@@ -13,8 +13,8 @@ static int turns_set_up(void **state)
 {
     world_new(state);
     memset(calls, 0, sizeof calls);
-    unread = (struct unread){.max = 8 << 20};
-    fake.api->config.unread = &unread;
+    budget = (struct memory_budget){.share = 8 << 20};
+    fake.api->config.budget = &budget;
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_str("e/1"), slice_of(zeros, VALUE_BYTES), 0,
              NULL);
@@ -71,7 +71,7 @@ static void check_work_of_list(const char *path, const void *request)
 static void check_large_responses(const char *path, const void *request)
 {
     enum { OTHERS = 10 };
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     for (int i = 0; i < CALLS; i++) {
         send_from(&calls[i], i < CALLS - OTHERS ? "a" : "b", path, request);
     }
@@ -79,7 +79,7 @@ static void check_large_responses(const char *path, const void *request)
     api_later_fire(fake.api);
     assert_in_range(count_finished(GRPC_OK), 2, 8); /* two allowances */
 
-    unread.used = 0;
+    budget.used = 0;
     api_later_fire(fake.api);
     assert_true(calls[CALLS - 1].finished);
     assert_false(calls[CALLS / 2].finished);
@@ -125,7 +125,7 @@ static void passes_without_reads_follow_a_long_step(void **state)
 {
     enum { LEASES = 3 * API_PASS_WORK_MAX / MVCC_ROW_WORK, LISTS = 3 };
     Pb__LeaseLeasesRequest q = PB__LEASE_LEASES_REQUEST__INIT;
-    unread.max = 1 << 30;
+    budget.share = 1 << 30;
     for (int i = 1; i <= LEASES; i++) {
         assert_int_equal(lease_grant(fake.lessor, i, 60, 0, &(int64_t){0}), 0);
     }
@@ -220,7 +220,7 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         assert_true(api_intercept(fake.api, &c));
         c.queued = 2 * API_SHORT_QUEUE_BYTES;
         for (int is_short = 0; is_short < 2; is_short++) {
-            unread.used = unread.max + is_short;
+            budget.used = budget.share + is_short;
             call_pb(&c, requests[i]);
             assert_int_equal(c.is_held, is_short);
         }
@@ -248,7 +248,7 @@ static void check_served_in_a_shortage(const char *path, const void *request,
 {
     enum { COUNT = 20, STEP_MS = 100 };
     int served = 0;
-    unread.used = used;
+    budget.used = used;
     for (int i = 0; i < COUNT; i++) {
         send_from(&calls[i], "b", path, request);
         calls[i].charge.local_bytes = is_over_http ? UINT32_MAX : 0;
@@ -273,9 +273,9 @@ static void check_served_in_a_shortage(const char *path, const void *request,
 static void a_client_that_reads_is_served_during_a_shortage(void **state)
 {
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
-    const int64_t above_ceiling = UNREAD_CEILING_FACTOR * unread.max + 1;
+    const int64_t above_ceiling = UNREAD_CEILING_FACTOR * budget.share + 1;
     q.key = data_of("e/1");
-    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, unread.max + 1,
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.share + 1,
                                false);
     check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, above_ceiling,
                                true);
@@ -288,11 +288,11 @@ static void sorted_ranges_and_streams_are_served_during_a_shortage(void **state)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     check_served_in_a_shortage("/etcdserverpb.KV/RangeStream", &q,
-                               unread.max + 1, false);
+                               budget.share + 1, false);
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__CREATE;
     q.sort_order = PB__RANGE_REQUEST__SORT_ORDER__ASCEND;
     q.limit = 1;
-    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, unread.max + 1,
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.share + 1,
                                false);
 }
 
@@ -303,7 +303,7 @@ static void short_lists_over_http_do_not_use_up_the_allowance(void **state)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     q.serializable = true;
-    unread.used = 2 * unread.max + 1;
+    budget.used = 2 * budget.share + 1;
     for (int i = 0; i < 10; i++) {
         send_from(&calls[i], "b", "/etcdserverpb.KV/RangeStream", &q);
         /* The clock stands still, so no allowance returns with time. */
@@ -345,7 +345,7 @@ static void check_begun_read(const char *path, int thread)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     q.serializable = true;
-    unread.used = 0;
+    budget.used = 0;
     call_init(&c, path);
     c.thread = thread;
     c.discards = true;
@@ -353,7 +353,7 @@ static void check_begun_read(const char *path, int thread)
     call_pb(&c, &q);
     assert_true(thread == 0 || !c.work(&c, c.work_ctx));
     assert_false(c.finished);
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     if (thread) {
         c.must_yield = GRPC_MAY_RETURN;
         assert_true(c.work(&c, c.work_ctx));
@@ -393,13 +393,13 @@ static void views_of_unflushed_keys_count_as_memory_and_work(void **state)
         assert_true(mvcc_work(fake.store.mvcc) - work > KEYS * 50);
         handed_over += calls[i].work != NULL;
     }
-    assert_in_range(handed_over, 1, unread.max / (KEYS * 50));
+    assert_in_range(handed_over, 1, budget.share / (KEYS * 50));
     for (int i = 0; i < CALLS; i++) {
         while (calls[i].work && !calls[i].work(&calls[i], calls[i].work_ctx)) {
         }
     }
     end_calls();
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 static void flushed_changes_count_while_a_view_keeps_them(void **state)
@@ -412,14 +412,14 @@ static void flushed_changes_count_while_a_view_keeps_them(void **state)
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
     call_pb(&c, &q);
-    assert_in_range(unread.begun, 0, 1000);
+    assert_in_range(budget.begun, 0, 1000);
     store_flush(&fake.store);
-    assert_true(unread.begun > VALUE_BYTES);
+    assert_true(budget.begun > VALUE_BYTES);
     while (!c.work(&c, c.work_ctx)) {
     }
     call_end(&c);
     kvdb_drain(fake.store.db);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 static Pb__RangeRequest small_keys(void)
@@ -521,14 +521,14 @@ static void a_replaced_pending_index_counts_while_a_view_keeps_it(void **state)
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
     call_pb(&c, &q);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
     put_small_keys("t/", 1);
     flush_records();
-    assert_true(unread.begun > KEYS * 10);
+    assert_true(budget.begun > KEYS * 10);
     while (!c.work(&c, c.work_ctx)) {
     }
     call_end(&c);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 static void a_large_read_does_not_hold_up_another_tenant(void **state)
@@ -540,11 +540,11 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     q.range_end = data_of("s/13");
     send_from(&small, "b", "/etcdserverpb.KV/Range", &q);
     assert_false(small.finished);
-    unread.begun += unread.max;
+    budget.begun += budget.share;
     while (!small.finished && !large.finished) {
         api_later_fire(fake.api);
     }
-    unread.begun -= unread.max;
+    budget.begun -= budget.share;
     assert_false(large.finished);
     assert_int_equal(small.code, GRPC_OK);
     call_end(&large);
@@ -565,7 +565,7 @@ static void put_large_values(void)
 
 static bool take_the_free_memory(struct api_wait *w)
 {
-    unread.begun += unread.max + 1;
+    budget.begun += budget.share + 1;
     return true;
 }
 
@@ -581,19 +581,19 @@ static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
     send_from(&first, "b", "/etcdserverpb.KV/Range", &q);
     q.key = data_of("l");
     q.range_end = data_of("m");
-    unread.begun += unread.max + 1;
+    budget.begun += budget.share + 1;
     send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
     while (api_turn_give(fake.api, API_NEEDS_TIME)) {
     }
     assert_true(api_turns_need_memory(fake.api));
 
-    unread.begun -= unread.max + 1;
+    budget.begun -= budget.share + 1;
     list_init(&other.link);
     api_turn_await(&first, API_NEEDS_TIME, &other, take_the_free_memory);
     for (int i = 0; i < CALLS; i++) {
         api_later_fire(fake.api);
     }
-    unread.begun -= unread.max + 1;
+    budget.begun -= budget.share + 1;
     assert_true(large.finished);
     assert_int_equal(large.code, GRPC_OK);
     call_end(&large);
@@ -609,7 +609,7 @@ static void use_up_the_allowance(void)
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.serializable = true;
     q.key = data_of("e/1");
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     for (int i = 0; i < CALLS - 1; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Range", &q);
     }
@@ -681,8 +681,8 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     assert_false(c.finished);
     assert_in_range(c.sent.size, early_bytes_min, API_ROOM_SMALL_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
-    assert_int_equal(unread.begun + unread.used, unread.max + 1);
-    unread.used = 0;
+    assert_int_equal(budget.begun + budget.used, budget.share + 1);
+    budget.used = 0;
     run_passes();
     assert_true(c.finished && c.code == GRPC_OK);
     assert_int_equal(count_streamed_keys(&c), key_count);
@@ -719,9 +719,9 @@ static void a_sorted_stream_gets_the_memory_that_it_waited_for(void **state)
     q.range_end = data_of("m");
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
     put_large_values();
-    unread.used = 3 * unread.max;
+    budget.used = 3 * budget.share;
     send_from(&c, "a", stream_path, &q);
-    unread.used = 0;
+    budget.used = 0;
     run_passes();
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
@@ -737,7 +737,7 @@ static void check_unfinished_small_reads(const char *path)
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_str("s/"), slice_of(zeros, BYTES), 0, NULL);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     for (int i = 0; i < READS; i++) {
         send_from(&calls[i], "a", path, &q);
     }
@@ -745,7 +745,7 @@ static void check_unfinished_small_reads(const char *path)
         assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
     }
     assert_int_equal(count_finished(GRPC_OK), 0);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
     assert_true(fake.api->tenants.call_bytes >= READS * BYTES);
     while (api_turn_give(fake.api, API_NEEDS_TIME)) {
     }
@@ -779,7 +779,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         calls[i].work = NULL;
         calls[i].returned(&calls[i], calls[i].work_ctx);
     }
-    unread.begun += unread.max + 1;
+    budget.begun += budget.share + 1;
     for (int i = 0; i < CALLS; i++) {
         calls[i].queued = 0;
         calls[i].resume(&calls[i]);
@@ -788,7 +788,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         assert_true(pass < 10 * CALLS);
         api_later_fire(fake.api);
     }
-    unread.begun -= unread.max + 1;
+    budget.begun -= budget.share + 1;
     end_calls();
 }
 
@@ -803,11 +803,11 @@ static void a_stream_that_waits_for_its_client_counts_as_unread(void **state)
     call_pb(&c, &q);
     api_later_fire(fake.api);
     assert_non_null(c.resume);
-    assert_int_equal(unread.begun, 0);
-    assert_true(unread.used > 0);
+    assert_int_equal(budget.begun, 0);
+    assert_true(budget.used > 0);
     call_end(&c);
-    assert_int_equal(unread.used, 0);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.used, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 static void unknown_fields_of_an_alarm_stay_out_of_the_log(void **state)
@@ -830,19 +830,19 @@ static void check_expired_sort(const char *path, int64_t used)
     struct grpc_call c;
     Pb__RangeRequest q = small_keys();
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
-    unread.used = 0;
+    budget.used = 0;
     send_from(&c, "a", path, &q);
     api_later_fire(fake.api);
-    tick(UNREAD_VIEW_MS);
+    tick(ADMIT_PATIENCE_MS);
     api_later_fire(fake.api);
     assert_false(c.finished);
-    unread.views_expire = true;
-    unread.used = used;
+    budget.views_expire = true;
+    budget.used = used;
     api_later_fire(fake.api);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
     assert_non_null(strstr(c.text, "sorted range"));
     call_end(&c);
-    unread.views_expire = false;
+    budget.views_expire = false;
 }
 
 /* Only the first few reads take turns, so a later one may wait for long. */
@@ -860,9 +860,9 @@ static void a_view_expires_while_its_read_is_queued(void **state)
     struct list *sorted = fake.api->reads.next;
     list_remove(sorted);
     list_append(&fake.api->reads, sorted);
-    tick(UNREAD_VIEW_MS);
-    unread.max = 1 << 30;
-    unread.views_expire = true;
+    tick(ADMIT_PATIENCE_MS);
+    budget.share = 1 << 30;
+    budget.views_expire = true;
     api_later_fire(fake.api);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
     assert_false(calls[0].finished);
@@ -875,8 +875,9 @@ static void a_sorted_range_fails_when_its_view_expires(void **state)
     put_small_keys("s/", 20 * APPLY_STEP_KEYS);
     tick(1);
     for (int i = 0; i < 2; i++) {
-        check_expired_sort("/etcdserverpb.KV/Range", i * 2 * unread.max);
-        check_expired_sort("/etcdserverpb.KV/RangeStream", i * 2 * unread.max);
+        check_expired_sort("/etcdserverpb.KV/Range", i * 2 * budget.share);
+        check_expired_sort("/etcdserverpb.KV/RangeStream",
+                           i * 2 * budget.share);
     }
 }
 
@@ -884,14 +885,14 @@ static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
 {
     struct grpc_call c;
     Pb__RangeRequest q = small_keys();
-    unread.max = 64 << 20;
+    budget.share = 64 << 20;
     put_small_keys("s/", 200 * APPLY_STEP_KEYS);
     store_flush(&fake.store);
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
     c.discards = true;
     call_pb(&c, &q);
-    while (unread.begun <= API_RESPONSE_BYTES_MIN) {
+    while (budget.begun <= API_RESPONSE_BYTES_MIN) {
         assert_false(c.work(&c, c.work_ctx));
     }
     c.must_yield = GRPC_MAY_RETURN;
@@ -947,7 +948,7 @@ static void short_of_memory_an_observer_has_to_read_first(void **state)
     api_later_fire(fake.api);
     assert_int_equal(c.count, 1);
     c.queued = 2 * API_SHORT_QUEUE_BYTES;
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     put_leader();
     put_leader();
     assert_int_equal(c.count, 2);
@@ -1309,7 +1310,7 @@ static void among_tenants_the_waiting_logins_of_a_user_are_limited(void **state)
     Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
     Pblim__SetRequest quota = PBLIM__SET_REQUEST__INIT;
     char root[] = "root", quiet[] = "quiet";
-    unread.max = 64 << 20;
+    budget.share = 64 << 20;
     quota.prefix = data_of("q");
     quota.max_keys = 1;
     change_auth("/cofre.Limits/Set", &quota);
@@ -1358,7 +1359,7 @@ no_response_is_built_once_others_use_the_tenants_memory(void **state)
     send_from(&first, "a", "/v3electionpb.Election/Leader", &q);
     send_from(&second, "a", "/v3electionpb.Election/Leader", &q);
     replica_read_cancel(NULL, &api_call_of(&first)->read);
-    arena_alloc(grpc_call_arena(&first), 2 * (size_t)unread.max);
+    arena_alloc(grpc_call_arena(&first), 2 * (size_t)budget.share);
     api_reply(&first, &response.base);
     confirm_reads(0);
     assert_true(second.finished);
@@ -1374,7 +1375,7 @@ static void proposals_beyond_the_window_take_turns(void **state)
     Pb__PutRequest small = PB__PUT_REQUEST__INIT, large = small;
     small.key = large.key = data_of("k");
     large.value = (ProtobufCBinaryData){VALUE_BYTES / 4, zeros};
-    unread.max *= 8;
+    budget.share *= 8;
     fake.window = WINDOW;
     fake.api->config.request_bytes_max = VALUE_BYTES;
     int64_t revision = mvcc_revision(fake.store.mvcc);

@@ -180,7 +180,7 @@ static void long_compares(void **state)
 /* Lists 8 MB, on the loop, on an I/O thread and in a Txn that writes. */
 static void responses_have_a_ceiling(void **state)
 {
-    static struct unread unread;
+    static struct memory_budget budget;
     Pb__RangeRequest all = PB__RANGE_REQUEST__INIT;
     Pb__PutRequest put = PB__PUT_REQUEST__INIT;
     Pb__RequestOp list = PB__REQUEST_OP__INIT, write = list;
@@ -195,12 +195,12 @@ static void responses_have_a_ceiling(void **state)
     txn.success = ops;
     put_many(7000, 360);
     store_flush(&fake.store);
-    fake.api->config.unread = &unread;
+    fake.api->config.budget = &budget;
     for (int i = 0; i < 6; i++) {
         struct grpc_call c;
         bool fits = i >= 3, writes = i % 3 == 2;
         int64_t revision = mvcc_revision(fake.store.mvcc);
-        unread.max = fits ? 8 << 20 : 1 << 20;
+        budget.share = fits ? 8 << 20 : 1 << 20;
         txn.n_success = 3 + writes;
         if (writes) {
             call_init(&c, "/etcdserverpb.KV/Txn");
@@ -214,7 +214,7 @@ static void responses_have_a_ceiling(void **state)
         assert_int_equal(mvcc_revision(fake.store.mvcc),
                          revision + (writes && fits));
         call_end(&c);
-        assert_int_equal(unread.begun, 0);
+        assert_int_equal(budget.begun, 0);
     }
 }
 

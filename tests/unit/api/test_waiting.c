@@ -11,7 +11,7 @@ enum {
     UNCOUNTED_BYTES_MAX = 64 << 10,
 };
 
-static struct unread unread;
+static struct memory_budget budget;
 static char large[LARGE_BYTES];
 
 static void put_row(struct slice key, size_t value_bytes)
@@ -43,8 +43,8 @@ static int waiting_set_up(void **state)
 {
     arena_init(&tx_arena);
     world_new(state);
-    unread = (struct unread){.max = 8 << 20};
-    fake.api->config.unread = &unread;
+    budget = (struct memory_budget){.share = 8 << 20};
+    fake.api->config.budget = &budget;
     fake.api->config.request_bytes_max = LARGE_BYTES;
     memset(large, 'x', sizeof large);
     put_row(slice_str("a1"), LARGE_BYTES);
@@ -91,7 +91,7 @@ static void check_after(int slices, const char *path, const void *request,
     for (int i = 0; i < slices; i++) {
         waiting_run_slice(&c);
     }
-    int64_t counted = unread.begun + unread.used + (int64_t)c.charge.bytes;
+    int64_t counted = budget.begun + budget.used + (int64_t)c.charge.bytes;
     size_t before = __sanitizer_get_current_allocated_bytes();
     c.over = true;
     while (c.work) {
@@ -106,7 +106,7 @@ static void check_after(int slices, const char *path, const void *request,
                  "are counted",
                  path, thread, (long long)kept, slices, (long long)counted);
     }
-    assert_int_equal(unread.begun + unread.used, 0);
+    assert_int_equal(budget.begun + budget.used, 0);
 }
 
 static void check_waits(const char *path, const void *request)
@@ -178,7 +178,7 @@ static void the_positions_of_streams_are_limited_for_each_tenant(void **state)
         assert_true(api_intercept(fake.api, &calls[i]));
         call_pb(&calls[i], &q);
         /* Without this, later streams would wait for memory. */
-        unread.used -= LARGE_BYTES;
+        budget.used -= LARGE_BYTES;
     }
     for (int i = 0; i < COUNT; i++) {
         rejected += calls[i].code == GRPC_RESOURCE_EXHAUSTED;

@@ -6,15 +6,15 @@
 
 enum { KEYS = 5000, VALUE_BYTES = 300, ROW = MVCC_ROW_WORK };
 
-static struct unread unread;
+static struct memory_budget budget;
 
 static int writes_set_up(void **state)
 {
     static const uint8_t value[VALUE_BYTES];
     arena_init(&tx_arena);
     world_new(state);
-    unread = (struct unread){.max = 8 << 20};
-    fake.api->config.unread = &unread;
+    budget = (struct memory_budget){.share = 8 << 20};
+    fake.api->config.budget = &budget;
     for (int i = 0; i < KEYS; i++) {
         struct slice key = slice_str(arena_printf(&tx_arena, "m%04d", i));
         mvcc_begin(fake.store.mvcc);
@@ -285,7 +285,7 @@ static void read_range(struct grpc_call *c, const char *address,
 static void short_of_memory_only_large_responses_wait(void **state)
 {
     struct grpc_call c, list, write;
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     SEND(&list, "a", get("m", "n", 0), get("m", "n", 0), get("m", "n", 0));
     confirm_reads(0);
     api_later_fire(fake.api);
@@ -312,7 +312,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&c, GRPC_OK);
 
     /* Another tenant has its allowance even above the ceiling. */
-    unread.used = UNREAD_CEILING_FACTOR * unread.max + 1;
+    budget.used = UNREAD_CEILING_FACTOR * budget.share + 1;
     read_range(&c, "b", "m0200");
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "b", put("x", "1"), get("m0000", "", 0));
@@ -320,7 +320,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&c, GRPC_OK);
     assert_false(list.finished || write.finished);
 
-    unread.used = 0;
+    budget.used = 0;
     api_room_end_pass(&fake.api->passes.hook);
     tick(100);
     apply_all_writes();
@@ -334,7 +334,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
 static void short_of_memory_long_reads_with_small_responses_end(void **state)
 {
     struct grpc_call c;
-    unread.used = unread.max + 1;
+    budget.used = budget.share + 1;
     for (int64_t revision = 0; revision <= 2 * KEYS; revision += 2 * KEYS) {
         Pb__RequestOp *count = get("m", "n", revision);
         count->request_range->count_only = true;
@@ -349,14 +349,14 @@ static void short_of_memory_only_the_heaviest_writes_wait(void **state)
 {
     struct grpc_call c;
     fake.api->config.write_work_max = 4 * KEYS * ROW;
-    unread.others = 5 * unread.max;
+    budget.others = 5 * budget.share;
     SEND(&c, "a", del("m0000", "m0500"));
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "a", del("m", "n"));
     apply_all_writes();
     assert_false(c.finished);
-    unread.others = 0;
+    budget.others = 0;
     tick(100);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -393,7 +393,7 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
     uint64_t before = mvcc_work(fake.store.mvcc);
     call_init(&c, "/etcdserverpb.KV/Range");
     c.is_local = true;
-    unread.max = 256 << 10;
+    budget.share = 256 << 10;
     call_pb(&c, &q);
     for (int i = 0; !c.finished && i < 1000; i++) {
         api_later_fire(fake.api);
@@ -685,13 +685,13 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
 {
     struct grpc_call heavy;
-    unread.max = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
+    budget.share = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
     api_room_end_pass(&fake.api->passes.hook);
     const char *value = write_until_waiting(&heavy);
 
     /* Writes through other members can fill the delta again immediately. */
     store_flush(&fake.store);
-    while (mvcc_delta_bytes(fake.store.mvcc) < (uint64_t)unread.max) {
+    while (mvcc_delta_bytes(fake.store.mvcc) < (uint64_t)budget.share) {
         mvcc_begin(fake.store.mvcc);
         mvcc_put(fake.store.mvcc, slice_str("c"), slice_str(value), 0, NULL);
         mvcc_end(fake.store.mvcc, ++fake.index, 1);
@@ -781,12 +781,12 @@ static int64_t free_bytes;
 
 static int64_t measure(int64_t wanted)
 {
-    return free_bytes - unread_total(&unread);
+    return free_bytes - memory_unread(&budget);
 }
 
 static void fill_without_limits(int64_t free_mib)
 {
-    unread.measure = measure;
+    budget.measure = measure;
     free_bytes = free_mib * MIB;
     fake.api->config.write_work_max = MIB;
     mvcc_begin(fake.store.mvcc);
@@ -810,21 +810,21 @@ static void a_deletion_is_limited_only_by_free_memory(void **state)
 {
     fill_without_limits(5);
     send_and_expect(del("k", "l"), GRPC_RESOURCE_EXHAUSTED);
-    assert_int_equal(unread.refusals.counts[REFUSAL_MEMORY], 1);
+    assert_int_equal(budget.refusals.counts[REFUSAL_MEMORY], 1);
     free_bytes = 6 * MIB;
     send_and_expect(del("k", "l"), GRPC_OK);
-    assert_int_equal(unread.promised, 0);
+    assert_int_equal(budget.promised, 0);
 }
 
 static void light_writes_pass_a_deletion_that_waits_for_memory(void **state)
 {
     struct grpc_call c;
     fill_without_limits(8);
-    unread_count_used(&unread, 4 * MIB);
+    unread_count_used(&budget, 4 * MIB);
     SEND(&c, "a", del("k", "l"));
     send_and_expect(put("y", "1"), GRPC_OK);
     assert_false(c.finished);
-    unread_count_used(&unread, -4 * MIB);
+    unread_count_used(&budget, -4 * MIB);
     tick(100);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -839,7 +839,7 @@ static void a_committed_deletion_waits_for_earlier_changes(void **state)
         api_later_fire(fake.api);
     }
     fake.status.applied = mvcc_applied_index(fake.store.mvcc);
-    unread.max = MIB;
+    budget.share = MIB;
     assert_true(api_can_apply(fake.api));
     free_bytes = 5 * MIB;
     assert_false(api_can_apply(fake.api));

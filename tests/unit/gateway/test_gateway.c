@@ -382,16 +382,16 @@ static void list_one_key(struct gateway_call *c, const char *key,
 
 static void a_waiting_list_keeps_only_what_is_counted(void **state)
 {
-    struct unread u = {.max = 1 << 20};
+    struct memory_budget u = {.share = 1 << 20};
     struct answer a;
-    fixture->gateway->config.unread = &u;
+    fixture->gateway->config.budget = &u;
     begin(&a, "GET", "/kv/a/?recurse&values", no_headers);
     key_list(a.call);
     list_one_key(a.call, "a/1", 20000);
     assert_int_equal(a.body.size, 0);
     assert_int_equal(u.others, a.call->answer.capacity);
     /* The response begins early when memory is short. */
-    u.used = 4 * u.max;
+    u.used = 4 * u.share;
     list_one_key(a.call, "a/2", 10);
     assert_true(a.body.size > 20000);
     u.used = 0;
@@ -401,7 +401,7 @@ static void a_waiting_list_keeps_only_what_is_counted(void **state)
     assert_int_equal(u.others, 0);
     gateway_cancel(a.call);
     buf_release(&a.body);
-    fixture->gateway->config.unread = NULL;
+    fixture->gateway->config.budget = NULL;
 }
 
 /* An etcd member behind a proxy ignores API_LISTING_KEY. */

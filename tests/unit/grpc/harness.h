@@ -57,7 +57,7 @@ static struct fixture *fixture;
 
 /* I/O threads of the server; each group of tests runs without and with them. */
 static uint32_t io_threads;
-static struct unread *server_unread;          /* NULL: no limit */
+static struct memory_budget *server_budget;   /* NULL: no limit */
 static const struct grpc_pages *server_pages; /* NULL: only gRPC */
 
 /* ---- the methods ---- */
@@ -351,7 +351,7 @@ static int set_up(void **state)
     config.message_bytes_max = MESSAGE_MAX;
     config.intercept = intercept;
     config.on_handled = on_handled;
-    config.unread = server_unread;
+    config.budget = server_budget;
     config.pages = server_pages;
     fixture = f;
     assert_int_equal(loop_new(&f->loop), 0);

@@ -405,14 +405,14 @@ static void send_each_twice(struct grpc_call *c, struct slice m)
 
 static void shared_answers_do_not_wait_for_their_own_memory(void **state)
 {
-    static struct unread unread = {.max = 4 << 20};
+    static struct memory_budget budget = {.share = 4 << 20};
     struct fixture *f = *state;
     if (io_threads) {
         return; /* they must not see the limit change */
     }
     struct answer a = fresh(f);
     struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
-    f->server->config.unread = &unread;
+    f->server->config.budget = &budget;
     custom = send_each_twice;
     ask(ch, "/t.T/CustomStream", &a, "");
     WAIT_FOR(f, a.statuses);
@@ -432,14 +432,14 @@ static void send_shared(struct grpc_call *c, struct slice message)
 static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
 {
     enum { READERS = 4, SIZE = 1 << 20 };
-    static struct unread unread = {.max = 64 * SIZE};
+    static struct memory_budget budget = {.share = 64 * SIZE};
     struct fixture *f = *state;
     struct grpc_channel *channels[READERS];
     struct answer answers[READERS];
     if (io_threads) {
         return; /* they must not see the limit change */
     }
-    f->server->config.unread = &unread;
+    f->server->config.budget = &budget;
     custom = send_shared;
     shared_answer = bytes_new(SIZE);
     memset(shared_answer->data, 0, SIZE);
@@ -451,22 +451,22 @@ static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
     }
     WAIT_FOR(f, shared_answer->refs == 1 + READERS);
     for (int i = 0; i < READERS; i++) {
-        assert_in_range(unread_total(&unread), SIZE, SIZE + 1000);
+        assert_in_range(memory_unread(&budget), SIZE, SIZE + 1000);
         grpc_channel_pause(channels[i], false);
         WAIT_FOR(f, answers[i].statuses);
         grpc_channel_free(channels[i]);
         buf_release(&answers[i].got);
     }
-    assert_int_equal(unread_total(&unread), 0);
+    assert_int_equal(memory_unread(&budget), 0);
     bytes_unref(shared_answer);
 }
 
-static void expect_shared_answer(struct fixture *f, struct unread *u,
+static void expect_shared_answer(struct fixture *f, struct memory_budget *u,
                                  size_t size)
 {
     struct answer a = fresh(f);
     struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
-    f->server->config.unread = u;
+    f->server->config.budget = u;
     custom = send_shared;
     shared_answer = bytes_new(size);
     memset(shared_answer->data, 0, size);
@@ -481,12 +481,12 @@ static void expect_shared_answer(struct fixture *f, struct unread *u,
 static void copies_do_not_wait_while_no_connection_would_be_closed(void **state)
 {
     enum { MAX = 64 << 20 };
-    static struct unread unread = {.max = MAX, .others = 3 * MAX};
+    static struct memory_budget budget = {.share = MAX, .others = 3 * MAX};
     if (io_threads) {
         return; /* they must not see the limit change */
     }
-    unread.used = MAX / 4 * 3;
-    expect_shared_answer(*state, &unread, 1 << 20);
+    budget.used = MAX / 4 * 3;
+    expect_shared_answer(*state, &budget, 1 << 20);
 }
 
 enum { STREAMS = 64 };

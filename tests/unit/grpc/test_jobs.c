@@ -1,7 +1,7 @@
 /* What an I/O thread does when memory is short or views expire. */
 #include "harness.h"
 
-static struct unread unread = {.max = 16 << 20};
+static struct memory_budget budget = {.share = 16 << 20};
 static char tenants[2];
 
 /* Never completes. `ctx` is the least urgent request to which it yields. */
@@ -39,17 +39,17 @@ static void other_tenants_do_not_wait_for_the_only_job_that_runs(void **state)
 {
     struct fixture *f = *state;
     struct exchange first, same, other;
-    unread.begun = unread.max + 1;
+    budget.begun = budget.share + 1;
     start_job(f, &first, 0, GRPC_MAY_RETURN);
     start_job(f, &same, 0, GRPC_MAY_RETURN);
     start_job(f, &other, 1, GRPC_MAY_RETURN);
     WAIT_FOR(f, other.closed);
     spin(f);
     assert_false(first.closed || same.closed);
-    unread.used += unread.max + 1;
+    budget.used += budget.share + 1;
     run(f);
-    unread.used -= unread.max + 1;
-    unread.begun = 0;
+    budget.used -= budget.share + 1;
+    budget.begun = 0;
     expect(&first, 200, GRPC_NOT_FOUND, "given back");
     expect(&other, 200, GRPC_NOT_FOUND, "given back");
 }
@@ -58,10 +58,10 @@ static void a_job_must_return_when_its_view_expires(void **state)
 {
     struct fixture *f = *state;
     struct exchange x;
-    unread.views_expire = true;
+    budget.views_expire = true;
     start_job(f, &x, 0, GRPC_MUST_RETURN);
     run(f);
-    unread.views_expire = false;
+    budget.views_expire = false;
     expect(&x, 200, GRPC_NOT_FOUND, "given back");
 }
 
@@ -77,9 +77,9 @@ a_stalled_client_is_closed_when_others_reach_the_ceiling(void **state)
     done(&x);
     WAIT_FOR(f, f->held);
     spin(f);
-    unread.used += UNREAD_CEILING_FACTOR * unread.max;
+    budget.used += UNREAD_CEILING_FACTOR * budget.share;
     WAIT_FOR(f, f->ended);
-    unread.used -= UNREAD_CEILING_FACTOR * unread.max;
+    budget.used -= UNREAD_CEILING_FACTOR * budget.share;
     conn_pause(f->conn, false);
     WAIT_FOR(f, f->lost);
     buf_release(&x.body);
@@ -100,17 +100,17 @@ static void ended_calls_count_as_unread_behind_a_full_socket(void **state)
         done(&floods[i]);
         spin(f);
     }
-    int64_t before = unread_total(&unread);
+    int64_t before = memory_unread(&budget);
     for (int i = 0; i < CALLS; i++) {
         begin(f, &x[i], "/t.T/Unknown");
         done(&x[i]);
     }
-    for (int i = 0; unread_total(&unread) - before < CALLS * (4 << 10); i++) {
+    for (int i = 0; memory_unread(&budget) - before < CALLS * (4 << 10); i++) {
         assert_true(i < 1000);
         spin(f);
     }
     conn_close(f->conn, false);
-    for (int i = 0; unread_total(&unread) != 0; i++) {
+    for (int i = 0; memory_unread(&budget) != 0; i++) {
         assert_true(i < 1000);
         spin(f);
     }
@@ -171,6 +171,6 @@ int main(void)
         TEST(ended_calls_count_as_unread_behind_a_full_socket),
     };
     io_threads = 1;
-    server_unread = &unread;
+    server_budget = &budget;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

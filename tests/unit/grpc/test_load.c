@@ -444,9 +444,9 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
     enum { SIZE = 1 << 20, COUNT = 4 };
     struct fixture *f = *state;
     struct grpc_server *s = f->server;
-    struct unread *before = s->config.unread, u = {.max = 8 * SIZE};
+    struct memory_budget *before = s->config.budget, u = {.share = 8 * SIZE};
     struct grpc_partial small = {0}, large[COUNT] = {0};
-    s->config.unread = &u;
+    s->config.budget = &u;
     s->partial_bytes_max = 8 * SIZE;
     grpc_server_count_partial(s, &small, 1000, evict_nothing);
     for (int i = 0; i < COUNT; i++) {
@@ -457,10 +457,10 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
         loop_now_ms(s->loop) - 10000;
     grpc_partial_evict(s);
     assert_int_equal(u.others, COUNT * SIZE + 1000);
-    unread_count_others(&u, 2 * u.max);
+    unread_count_others(&u, 2 * u.share);
     grpc_partial_evict(s);
     assert_true(large[0].bytes);
-    unread_note_wait(&u);
+    memory_note_wait(&u);
     grpc_partial_evict(s);
     assert_true(small.bytes && !large[0].bytes && !large[1].bytes &&
                 large[2].bytes);
@@ -470,24 +470,25 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
     }
 
     /* However full the memory is, one large request may arrive. */
-    unread_count_others(&u, 3 * u.max);
+    unread_count_others(&u, 3 * u.share);
     assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
     assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
     grpc_server_count_partial(s, &large[0], 0, NULL);
     grpc_server_count_partial(s, &large[1], 0, NULL);
-    s->config.unread = before;
+    s->config.budget = before;
 }
 
 static void small_requests_get_half_while_the_memory_is_full(void **state)
 {
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
-    struct unread *before = s->config.unread, u = {.max = MOST * SIZE / 2};
+    struct memory_budget *before = s->config.budget,
+                         u = {.share = MOST * SIZE / 2};
     struct grpc_partial p[MOST + 1] = {0};
     int count = 0;
-    s->config.unread = &u;
+    s->config.budget = &u;
     s->partial_bytes_max = MOST * SIZE;
-    unread_count_others(&u, 4 * u.max);
+    unread_count_others(&u, 4 * u.share);
     while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
         assert_true(++count < MOST);
     }
@@ -499,7 +500,7 @@ static void small_requests_get_half_while_the_memory_is_full(void **state)
     for (int i = 0; i <= MOST; i++) {
         grpc_server_count_partial(s, &p[i], 0, NULL);
     }
-    s->config.unread = before;
+    s->config.budget = before;
 }
 
 /* A large JSON body cannot be evicted while it waits for its conversion. */
@@ -507,19 +508,20 @@ static void waiting_bodies_leave_the_reserve_when_memory_fills(void **state)
 {
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
-    struct unread *before = s->config.unread, u = {.max = MOST * SIZE / 2};
+    struct memory_budget *before = s->config.budget,
+                         u = {.share = MOST * SIZE / 2};
     struct grpc_partial waiting = {0}, small = {0};
-    s->config.unread = &u;
+    s->config.budget = &u;
     s->partial_bytes_max = MOST * SIZE;
     assert_true(grpc_server_count_partial(s, &waiting, MOST * SIZE, NULL));
-    unread_count_others(&u, 4 * u.max);
+    unread_count_others(&u, 4 * u.share);
     assert_true(grpc_server_count_partial(s, &small, SIZE, evict_nothing));
     grpc_partial_evict(s);
     assert_int_equal(small.bytes, SIZE);
     grpc_server_count_partial(s, &small, 0, NULL);
     grpc_server_count_partial(s, &waiting, 0, NULL);
     assert_int_equal(s->partial_bytes, 0);
-    s->config.unread = before;
+    s->config.budget = before;
 }
 
 static void tiny_requests_have_room_until_the_eviction_runs(void **state)

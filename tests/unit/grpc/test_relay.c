@@ -193,7 +193,7 @@ static void a_waiting_request_does_not_count_as_partial(void **state)
     message(&later, 0, "m", 1);
     done(&later);
     WAIT_FOR(f, later.closed);
-    assert_in_range(server_unread->others, 0, REQUEST_BYTES / 2);
+    assert_in_range(server_budget->others, 0, REQUEST_BYTES / 2);
     grpc_finish(f->held, GRPC_CANCELED, NULL);
     run(f);
 }
@@ -294,7 +294,7 @@ static void statuses_after_the_last_read_count_as_unread(void **state)
         handled += ROUND - 1;
         WAIT_FOR(f, f->handled == handled);
     }
-    assert_true((size_t)server_unread->used + UNREAD_REPORT_BYTES >=
+    assert_true((size_t)server_budget->used + ADMIT_SMALL_BYTES >=
                 unsent_frames(f) * GRPC_NEW_CALL_BYTES);
     conn_close(f->conn, false);
     run(f);
@@ -306,7 +306,7 @@ static void statuses_after_the_last_read_count_as_unread(void **state)
 
 int main(void)
 {
-    static struct unread unread;
+    static struct memory_budget budget;
     const struct CMUnitTest tests[] = {
         TEST(one_pass_receives_few_large_requests),
         TEST(a_resumed_stream_does_not_starve_connections),
@@ -317,7 +317,7 @@ int main(void)
         TEST(the_charge_of_a_call_includes_its_metadata),
         TEST(statuses_after_the_last_read_count_as_unread),
     };
-    server_unread = &unread;
+    server_budget = &budget;
     io_threads = 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,13 +74,13 @@ static void each_client_has_its_own_limit(void **state)
                              2 * i + (n < 2 ? n : 2));
         }
     }
-    assert_int_equal(unread_total(server_unread), 0);
+    assert_int_equal(memory_unread(server_budget), 0);
 }
 
 int main(void)
 {
-    static struct unread unread = {.max = UNREAD_MAX};
+    static struct memory_budget budget = {.share = UNREAD_MAX};
     const struct CMUnitTest tests[] = {TEST(each_client_has_its_own_limit)};
-    server_unread = &unread;
+    server_budget = &budget;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@ static int64_t measure(int64_t wanted)
     return 48 << 20;
 }
 
-static struct unread unread = {.max = 16 << 20, .measure = measure};
+static struct memory_budget budget = {.share = 16 << 20, .measure = measure};
 
 /* Only `sent` bytes of the message follow. */
 static void upload(struct fixture *f, struct exchange *x, size_t sent)
@@ -33,14 +33,14 @@ static void a_burst_waits_in_its_client(void **state)
         upload(f, &all[i], SIZE - 1);
     }
     /* No message is complete, so only flow control bounds what has arrived. */
-    WAIT_FOR(f, unread.others > COUNT * (60 << 10));
+    WAIT_FOR(f, budget.others > COUNT * (60 << 10));
     for (int i = 0; i < COUNT; i++) {
         body(&all[i], zeros, 1);
         done(&all[i]);
     }
     run(f);
     assert_int_equal(f->messages, COUNT);
-    WAIT_FOR(f, unread.uploads == 0);
+    WAIT_FOR(f, budget.uploads == 0);
 }
 
 static void stalled_uploads_lose_their_reservations(void **state)
@@ -50,7 +50,7 @@ static void stalled_uploads_lose_their_reservations(void **state)
     for (int i = 0; i < 20; i++) {
         upload(f, &stalled[i], 1);
     }
-    WAIT_FOR(f, unread.uploads >= unread.max / 2);
+    WAIT_FOR(f, budget.uploads >= budget.share / 2);
     upload(f, &x, SIZE);
     done(&x);
     WAIT_FOR(f, x.closed);
@@ -63,6 +63,6 @@ int main(void)
         TEST(a_burst_waits_in_its_client),
         TEST(stalled_uploads_lose_their_reservations),
     };
-    server_unread = &unread;
+    server_budget = &budget;
     return RUN_GROUP(tests);
 }

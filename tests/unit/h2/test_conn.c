@@ -98,14 +98,14 @@ static const struct h2_events events = {
 };
 
 static struct h2_memory memory;
-static struct unread unread;
+static struct memory_budget budget;
 
 static void end_open(struct end *e, bool is_client)
 {
     struct h2_config config = {.is_client = is_client,
                                .concurrent_streams_max = UINT32_MAX,
                                .memory = is_client ? NULL : &memory,
-                               .unread = is_client ? NULL : &unread,
+                               .budget = is_client ? NULL : &budget,
                                .events = &events,
                                .ctx = e};
     *e = (struct end){.wire = BUF_INIT(256 << 20)};
@@ -187,7 +187,7 @@ static void answer(struct stream *st, size_t head, struct bytes *tail, bool end)
     struct h2_chunk *k = h2_chunk_new(NULL, head);
     memset(k->data, 'h', head);
     if (tail) {
-        h2_chunk_set_tail(k, tail, &unread);
+        h2_chunk_set_tail(k, tail, &budget);
     }
     if (!st->h2.is_responded) {
         h2_stream_respond(&st->h2, response, 1, false);
@@ -352,7 +352,7 @@ static void a_part_of_a_chunk_counts_as_reading(void **state)
         assert_false(h2_conn_is_stalled(s.s));
     }
     for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
-        unread_note_wait(&unread);
+        memory_note_wait(&budget);
         assert_int_equal(h2_conn_is_stalled(s.s), i == UNREAD_CHECKS_MAX);
     }
     end_close(&c);
@@ -371,10 +371,10 @@ static void small_chunks_count_before_any_is_sent(void **state)
     for (int i = 0; i < COUNT; i++) {
         answer(last(&s), BYTES, NULL, false);
     }
-    assert_true(unread_total(&unread) >= COUNT * BYTES);
+    assert_true(memory_unread(&budget) >= COUNT * BYTES);
     end_close(&c);
     end_close(&s);
-    assert_int_equal(unread_total(&unread), 0);
+    assert_int_equal(memory_unread(&budget), 0);
 }
 
 /* Two long answers take turns frame by frame. */

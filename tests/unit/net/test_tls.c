@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/admission/memory.h"
 #include "base/err.h"
-#include "base/unread.h"
 #include "net/tls.h"
 
 enum { MUCH = 5 << 20, ROUNDS_MAX = 1000000 };
@@ -336,7 +336,7 @@ static void test_a_server_that_does_not_read_sees_its_client_leave(void **state)
 
 static void test_only_buffered_input_is_counted(void **state)
 {
-    struct unread u = {0};
+    struct memory_budget u = {0};
     connect_both();
     int plain = conn_detach_fd(conn_decrypt(far.conn, &u));
     uv_run(loop_uv(loop), UV_RUN_NOWAIT);

@@ -94,7 +94,7 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     call_end(&waits);
 
     /* Calls that are released together grow when they are decoded. */
-    static struct unread unread = {.max = 1 << 20};
+    static struct memory_budget budget = {.share = 1 << 20};
     while (!is_held(put_path, "10.0.0.1")) {
     }
     struct grpc_call grows;
@@ -102,12 +102,12 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     assert_true(intercept(&waits, put_path, "10.0.0.1"));
     arena_alloc(&grows.arena, 2 << 20);
     api_grown(&grows);
-    fake.api->config.unread = &unread;
+    fake.api->config.budget = &budget;
     pass(100);
     assert_int_equal(waits.code, GRPC_RESOURCE_EXHAUSTED);
     call_end(&grows);
     call_end(&waits);
-    fake.api->config.unread = NULL;
+    fake.api->config.budget = NULL;
 
     while (!is_held(put_path, "10.0.0.1")) {
     }

@@ -3,14 +3,14 @@
 
 enum { WORK_MAX = 64 << 10, CROWD = 300 };
 
-static struct unread unread;
+static struct memory_budget budget;
 
 static void use_budget(void)
 {
     watch_stream_free(f.stream);
     watch_free(f.hub);
     f.hub = watch_new(&(struct watch_config){
-        .mvcc = &f.store.mvcc, .work_max = WORK_MAX, .unread = &unread});
+        .mvcc = &f.store.mvcc, .work_max = WORK_MAX, .budget = &budget});
     f.stream = watch_stream_new(f.hub, 0, emit, NULL);
 }
 
@@ -104,7 +104,7 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     static char value[2 * WORK_MAX / 3];
     memset(value, 'v', sizeof value - 1);
     use_budget();
-    unread = (struct unread){.max = 1 << 20, .used = 2 << 20};
+    budget = (struct memory_budget){.share = 1 << 20, .used = 2 << 20};
     create((struct watch_create){.key = S("a")});
     put("a", value);
     create((struct watch_create){.key = S("a"), .start_revision = 1});
@@ -112,12 +112,12 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     assert_int_equal(stats_now().events_total, 2);
 
     /* At the ceiling they wait, and the passes end. */
-    unread.used = UNREAD_CEILING_FACTOR * unread.max;
+    budget.used = UNREAD_CEILING_FACTOR * budget.share;
     put("a", value);
     catch_up();
     assert_false(catch_up());
     assert_int_equal(stats_now().events_total, 2);
-    unread = (struct unread){0};
+    budget = (struct memory_budget){0};
     while (catch_up()) {
     }
     assert_int_equal(stats_now().events_total, 4);
@@ -132,14 +132,14 @@ far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
     for (int i = 0; i < 4; i++) {
         put("a", value);
     }
-    unread = (struct unread){.max = 1 << 20, .used = 3 << 20};
+    budget = (struct memory_budget){.share = 1 << 20, .used = 3 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
     assert_int_equal(stats_now().events_total, 1);
-    unread.used = 6 << 20;
+    budget.used = 6 << 20;
     assert_false(catch_up());
     assert_int_equal(stats_now().events_total, 1);
-    unread = (struct unread){0};
+    budget = (struct memory_budget){0};
     while (catch_up()) {
     }
     assert_int_equal(stats_now().events_total, 4);
@@ -149,11 +149,11 @@ static void while_memory_is_critical_new_events_wait(void **state)
 {
     use_budget();
     create((struct watch_create){.key = S("a")});
-    unread =
-        (struct unread){.max = 1 << 20, .used = 2 << 20, .others = 4 << 20};
+    budget = (struct memory_budget){
+        .share = 1 << 20, .used = 2 << 20, .others = 4 << 20};
     put("a", "1");
     assert_int_equal(stats_now().events_total, 0);
-    unread = (struct unread){0};
+    budget = (struct memory_budget){0};
     catch_up();
     assert_int_equal(stats_now().events_total, 1);
 }
@@ -165,10 +165,10 @@ static void a_read_at_the_ceiling_cancels_no_watcher(void **state)
     use_budget();
     put("a", value);
     put("a", value);
-    unread = (struct unread){.max = 1 << 20, .begun = 4 << 20};
+    budget = (struct memory_budget){.share = 1 << 20, .begun = 4 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
-    unread = (struct unread){0};
+    budget = (struct memory_budget){0};
     while (catch_up()) {
     }
     assert_int_equal(stats_now().events_total, 2);

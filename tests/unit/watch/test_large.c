@@ -4,19 +4,19 @@
 
 enum { MIB = 1 << 20, VALUE_BYTES = 100000 };
 
-static struct unread unread;
+static struct memory_budget budget;
 static int64_t free_bytes;
 
 static int64_t measure(int64_t wanted)
 {
-    return free_bytes - unread_total(&unread) - unread.begun;
+    return free_bytes - memory_unread(&budget) - budget.begun;
 }
 
 /* Writes the keys as revision 2. */
 static void fill(int count, size_t value_size, int64_t free_mib)
 {
     static uint8_t value[VALUE_BYTES];
-    unread = (struct unread){.max = 8 * MIB, .measure = measure};
+    budget = (struct memory_budget){.share = 8 * MIB, .measure = measure};
     free_bytes = free_mib * MIB;
     mvcc_begin(f.store.mvcc);
     for (int i = 0; i < count; i++) {
@@ -32,7 +32,7 @@ static void fill(int count, size_t value_size, int64_t free_mib)
     f.hub = watch_new(&(struct watch_config){.mvcc = &f.store.mvcc,
                                              .response_bytes_max = 2 * MIB,
                                              .work_max = 16 * MIB,
-                                             .unread = &unread});
+                                             .budget = &budget});
     f.stream = watch_stream_new(f.hub, 0, emit, NULL);
 }
 
@@ -69,7 +69,7 @@ static void expect_relist(void)
 {
     assert_int_equal(f.count, 1);
     assert_non_null(strstr(f.said[0], "0@0 canceled 4 0 cofre: the events"));
-    assert_int_equal(unread.refusals.counts[REFUSAL_WATCH], 1);
+    assert_int_equal(budget.refusals.counts[REFUSAL_WATCH], 1);
 }
 
 static void watchers_share_all_previous_values(void **state)
@@ -95,11 +95,11 @@ static void a_watcher_waits_for_memory_that_responses_hold(void **state)
 {
     fill(200, VALUE_BYTES, 28);
     watch_all(true);
-    unread_count_used(&unread, 10 * MIB);
+    unread_count_used(&budget, 10 * MIB);
     delete_all();
     assert_int_equal(f.count, 0);
-    assert_true(unread.waits > 0);
-    unread_count_used(&unread, -10 * MIB);
+    assert_true(budget.waits > 0);
+    unread_count_used(&budget, -10 * MIB);
     settle();
     expect("0@3 0 200");
 }
@@ -151,7 +151,7 @@ static void begin_fragments(void)
                                  .start_revision = 2,
                                  .fragment = true});
     f.count = 0;
-    while (unread.begun < 3 * MIB) {
+    while (budget.begun < 3 * MIB) {
         assert_true(catch_up());
     }
 }
@@ -175,7 +175,7 @@ static void canceling_the_watcher_frees_its_response(void **state)
     watch_cancel(f.stream, 0);
     settle();
     assert_int_equal(f.count, 1);
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 static void a_compaction_ends_the_response(void **state)
@@ -185,7 +185,7 @@ static void a_compaction_ends_the_response(void **state)
     assert_int_equal(mvcc_compact(f.store.mvcc, 3, NULL, NULL), 0);
     settle();
     expect("0@0 canceled 3 0");
-    assert_int_equal(unread.begun, 0);
+    assert_int_equal(budget.begun, 0);
 }
 
 int main(void)

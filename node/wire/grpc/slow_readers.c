@@ -1,36 +1,36 @@
 /*
  * Closes connections whose clients do not read, when all unread responses
- * together exceed their limit (base/unread.h).
+ * together exceed their limit (base/admission/memory.h).
  */
 #include "grpc/local.h"
 
 /* Another thread may exceed the limit later, so the checks continue for as long
  * as any response is unread. */
-void grpc_unread_watch(struct grpc_server *s)
+void grpc_slow_readers_watch(struct grpc_server *s)
 {
-    if (!s->is_checking && s->config.unread) {
+    if (!s->is_checking && s->config.budget) {
         s->is_checking = true;
-        timer_start(s->unread_timer, UNREAD_CHECK_MS, UNREAD_CHECK_MS);
+        timer_start(s->slow_reader_timer, ADMIT_CHECK_MS, ADMIT_CHECK_MS);
     }
 }
 
-static void grpc_unread_check_backlog(struct grpc_conn *gc)
+static void grpc_slow_readers_pause(struct grpc_conn *gc)
 {
     /* A call that has ended keeps its memory until its last frame is sent. */
     h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
     if (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
-        !unread_has_room(gc->server->config.unread)) {
+        !unread_has_room(gc->server->config.budget)) {
         gc->is_paused = true;
         conn_pause(gc->conn, true);
     }
 }
 
-void grpc_unread_note_backlog(struct grpc_conn *gc)
+void grpc_slow_readers_note_backlog(struct grpc_conn *gc)
 {
     struct grpc_server *s = gc->server;
-    grpc_unread_check_backlog(gc);
-    grpc_unread_watch(s);
-    if (unread_has_room(s->config.unread)) {
+    grpc_slow_readers_pause(gc);
+    grpc_slow_readers_watch(s);
+    if (unread_has_room(s->config.budget)) {
         return;
     }
     /* Otherwise each connection with a full socket could open the calls of one
@@ -39,27 +39,27 @@ void grpc_unread_note_backlog(struct grpc_conn *gc)
     {
         struct grpc_conn *other = container_of(it, struct grpc_conn, link);
         if (!other->is_paused && conn_backlog(other->conn)) {
-            grpc_unread_check_backlog(other);
+            grpc_slow_readers_pause(other);
         }
     }
 }
 
-void grpc_unread_check(void *server)
+void grpc_slow_readers_check(void *server)
 {
     struct grpc_server *s = server;
-    if (s->config.unread == NULL || unread_total(s->config.unread) == 0) {
+    if (s->config.budget == NULL || memory_unread(s->config.budget) == 0) {
         s->is_checking = false;
-        timer_stop(s->unread_timer);
+        timer_stop(s->slow_reader_timer);
     }
-    if (unread_has_room(s->config.unread)) {
+    if (unread_has_room(s->config.budget)) {
         return;
     }
     list_each(it, safe, &s->conns)
     {
         struct grpc_conn *gc = container_of(it, struct grpc_conn, link);
         if (h2_conn_is_stalled(gc->h2)) {
-            unread_log_closed(s->config.unread, conn_remote(gc->conn),
-                              h2_conn_unread(gc->h2));
+            slow_reader_log(s->config.budget, conn_remote(gc->conn),
+                            h2_conn_unread(gc->h2));
             conn_close(gc->conn, false);
         }
     }

@@ -1,28 +1,28 @@
-/* Decides what has to wait or fail for lack of memory; see unread.h. */
-#include "unread.h"
+/* Decides what has to wait or fail for lack of memory; see memory.h. */
+#include "memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "clock.h"
-#include "heap.h"
-#include "machine.h"
+#include "base/clock.h"
+#include "base/heap.h"
+#include "base/machine.h"
 
 /* More than any memory, and safe to add to. */
 #define UNLIMITED (INT64_MAX / 4)
 
-void unread_init(struct unread *u)
+void process_budget_init(struct memory_budget *u)
 {
-    *u =
-        (struct unread){.max = (int64_t)(machine_memory_bytes() / 8),
-                        .measure = heap_is_measured() ? heap_free_bytes : NULL};
+    *u = (struct memory_budget){.share = (int64_t)(machine_memory_bytes() / 8),
+                                .measure = heap_is_measured() ? heap_free_bytes
+                                                              : NULL};
 }
 
 /* ---- levels ---- */
 
-static bool unread_is_off(const struct unread *u)
+static bool unread_is_off(const struct memory_budget *u)
 {
-    return u == NULL || u->max == 0;
+    return u == NULL || u->share == 0;
 }
 
 static int64_t unread_min(int64_t a, int64_t b)
@@ -30,43 +30,43 @@ static int64_t unread_min(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-static int64_t unread_granted(const struct unread *u)
+static int64_t unread_granted(const struct memory_budget *u)
 {
-    return u->max / UNREAD_GRANTED_DIVISOR;
+    return u->share / UNREAD_GRANTED_DIVISOR;
 }
 
 /* Includes the responses that are still being built. */
-static int64_t unread_responses(const struct unread *u)
+static int64_t unread_responses(const struct memory_budget *u)
 {
-    return unread_total(u) + u->begun;
+    return memory_unread(u) + u->begun;
 }
 
-static int64_t unread_measure(const struct unread *u, int64_t wanted)
+static int64_t unread_measure(const struct memory_budget *u, int64_t wanted)
 {
     int64_t promised = u->promised;
     return u->measure ? u->measure(wanted + promised) - promised : UNLIMITED;
 }
 
-static bool unread_has_free(const struct unread *u, int64_t bytes)
+static bool unread_has_free(const struct memory_budget *u, int64_t bytes)
 {
     return unread_measure(u, bytes) >= bytes;
 }
 
 /* What a strict process has left of its total budget, 9/16 of the memory. */
-static int64_t unread_budget_left(const struct unread *u)
+static int64_t unread_budget_left(const struct memory_budget *u)
 {
-    return UNREAD_CEILING_FACTOR * u->max + u->max / 2 - u->others -
+    return UNREAD_CEILING_FACTOR * u->share + u->share / 2 - u->others -
            unread_responses(u);
 }
 
 /* The free memory that responses of this size must leave. Beyond their budget,
  * it has to last until slow readers are disconnected. */
-static int64_t unread_margin(const struct unread *u, int64_t responses)
+static int64_t unread_margin(const struct memory_budget *u, int64_t responses)
 {
-    return responses > u->max ? 2 * u->max : responses;
+    return responses > u->share ? 2 * u->share : responses;
 }
 
-static int64_t unread_requested(const struct unread *u)
+static int64_t unread_requested(const struct memory_budget *u)
 {
     return u->requested && clock_rough_ms() < u->requested_until_ms
                ? u->requested
@@ -75,56 +75,56 @@ static int64_t unread_requested(const struct unread *u)
 
 /* Not inlined, so that the check for each watch event needs no stack frame. */
 static __attribute__((noinline)) bool
-unread_allows_total(const struct unread *u, int64_t total)
+unread_allows_total(const struct memory_budget *u, int64_t total)
 {
-    return (total <= u->max || !unread_is_strict(u)) &&
+    return (total <= u->share || !memory_is_strict(u)) &&
            unread_has_free(u, unread_margin(u, total) + unread_requested(u));
 }
 
-bool unread_has_room(const struct unread *u)
+bool unread_has_room(const struct memory_budget *u)
 {
-    int64_t total = u ? unread_total(u) : 0;
-    return total == 0 || u->max == 0 || total <= unread_granted(u) ||
+    int64_t total = u ? memory_unread(u) : 0;
+    return total == 0 || u->share == 0 || total <= unread_granted(u) ||
            unread_allows_total(u, total);
 }
 
-bool unread_may_begin(const struct unread *u)
+bool memory_admits_read(const struct memory_budget *u)
 {
     int64_t all = u ? unread_responses(u) : 0;
-    if (all == 0 || u->max == 0 || all <= unread_granted(u)) {
+    if (all == 0 || u->share == 0 || all <= unread_granted(u)) {
         return true;
     }
-    return (unread_is_strict(u) ? all : u->begun) <= u->max &&
+    return (memory_is_strict(u) ? all : u->begun) <= u->share &&
            unread_has_free(u, unread_margin(u, all) + unread_requested(u));
 }
 
-int64_t unread_spare(const struct unread *u)
+int64_t unread_spare(const struct memory_budget *u)
 {
     return unread_is_off(u)
                ? UNLIMITED
-               : unread_min(unread_measure(u, u->max),
-                            unread_is_strict(u) ? unread_budget_left(u)
+               : unread_min(unread_measure(u, u->share),
+                            memory_is_strict(u) ? unread_budget_left(u)
                                                 : UNLIMITED);
 }
 
-int64_t unread_left(const struct unread *u)
+int64_t memory_for_responses(const struct memory_budget *u)
 {
     if (unread_is_off(u)) {
         return UNLIMITED;
     }
-    int64_t all = unread_responses(u), left = unread_measure(u, u->max);
+    int64_t all = unread_responses(u), left = unread_measure(u, u->share);
     left = left > unread_granted(u) - all ? left : unread_granted(u) - all;
-    if (!unread_is_strict(u)) {
+    if (!memory_is_strict(u)) {
         return left;
     }
     /* The ceiling stays well above `max`, up to which no connection is closed.
      */
-    int64_t least = u->max / 2 * 3, most = UNREAD_CEILING_FACTOR * u->max;
-    int64_t ceiling = unread_min(most + u->max / 2 - u->others, most);
+    int64_t least = u->share / 2 * 3, most = UNREAD_CEILING_FACTOR * u->share;
+    int64_t ceiling = unread_min(most + u->share / 2 - u->others, most);
     return unread_min(left, (ceiling < least ? least : ceiling) - all);
 }
 
-bool unread_is_full(const struct unread *u)
+bool unread_is_full(const struct memory_budget *u)
 {
     if (unread_is_off(u)) {
         return false;
@@ -132,69 +132,69 @@ bool unread_is_full(const struct unread *u)
     /* The total is above 5/8 of the memory, or would be with the lowest
      * ceiling. */
     bool is_over_budget =
-        unread_budget_left(u) < -u->max / 2 || u->others > u->max / 2 * 7;
-    return (is_over_budget && unread_is_strict(u)) ||
-           !unread_has_free(u, u->max / 4);
+        unread_budget_left(u) < -u->share / 2 || u->others > u->share / 2 * 7;
+    return (is_over_budget && memory_is_strict(u)) ||
+           !unread_has_free(u, u->share / 4);
 }
 
-bool unread_is_critical(const struct unread *u)
+bool unread_is_critical(const struct memory_budget *u)
 {
     return !unread_has_room(u) &&
            (u->measure ? !unread_has_free(u, 0)
-                       : unread_budget_left(u) < -u->max / 2);
+                       : unread_budget_left(u) < -u->share / 2);
 }
 
-bool unread_is_tight(const struct unread *u)
+bool unread_is_tight(const struct memory_budget *u)
 {
-    return !unread_has_room(u) &&
-           (unread_total(u) > 2 * u->max || !unread_has_free(u, u->max / 2));
+    return !unread_has_room(u) && (memory_unread(u) > 2 * u->share ||
+                                   !unread_has_free(u, u->share / 2));
 }
 
 /* ---- allocations ---- */
 
-bool unread_allows(struct unread *u, enum unread_use use, uint64_t used,
+bool memory_allows(struct memory_budget *u, enum memory_use use, uint64_t used,
                    bool is_in_budget)
 {
     /* The free memory that each use must leave, in quarters of `max`: beyond
      * its budget, and within it. Large requests leave room for their own copies
      * in the log and the delta, and for the entries of other members. */
     static const int margins[][2] = {
-        [UNREAD_SMALL_REQUEST] = {1, 0},
-        [UNREAD_LARGE_REQUEST] = {12, 1},
-        [UNREAD_LASTING] = {2, 2},
+        [MEMORY_SMALL_REQUEST] = {1, 0},
+        [MEMORY_LARGE_REQUEST] = {12, 1},
+        [MEMORY_LASTING] = {2, 2},
     };
     /* A use below this fraction of `max` is not the cause of a shortage. */
     enum { MINOR_DIVISOR = 8 };
     /* The log and a flush do not shrink with the memory. */
     enum { WRITE_PATH_BYTES_MIN = 64 << 20 };
-    if (!is_in_budget && unread_is_strict(u)) {
+    if (!is_in_budget && memory_is_strict(u)) {
         return false;
     }
-    if (unread_is_off(u) || used <= (uint64_t)u->max / MINOR_DIVISOR) {
+    if (unread_is_off(u) || used <= (uint64_t)u->share / MINOR_DIVISOR) {
         return true;
     }
-    int64_t margin = u->max / 4 * margins[use][is_in_budget];
-    if (use == UNREAD_LARGE_REQUEST && !is_in_budget &&
+    int64_t margin = u->share / 4 * margins[use][is_in_budget];
+    if (use == MEMORY_LARGE_REQUEST && !is_in_budget &&
         margin < WRITE_PATH_BYTES_MIN) {
-        margin = unread_min(WRITE_PATH_BYTES_MIN, 4 * u->max);
+        margin = unread_min(WRITE_PATH_BYTES_MIN, 4 * u->share);
     }
-    int64_t left = unread_measure(u, margin + u->max);
+    int64_t left = unread_measure(u, margin + u->share);
     /* Stalled readers give up their memory before this has to fail. */
-    if (left < margin + u->max) {
-        unread_note_wait(u);
+    if (left < margin + u->share) {
+        memory_note_wait(u);
     }
     return left >= margin;
 }
 
-int64_t unread_uploads_max(const struct unread *u)
+int64_t memory_uploads_max(const struct memory_budget *u)
 {
-    /* This is the largest margin of unread_allows(). A request is copied twice.
+    /* This is the largest margin of memory_allows(). A request is copied twice.
      */
-    int64_t spare = (unread_measure(u, u->max) - 4 * u->max) / 3;
-    return spare > u->max / 2 ? spare : u->max / 2;
+    int64_t spare = (unread_measure(u, u->share) - 4 * u->share) / 3;
+    return spare > u->share / 2 ? spare : u->share / 2;
 }
 
-int64_t unread_free_bytes(const struct unread *u, int64_t wanted)
+int64_t memory_reclaim(const struct memory_budget *u, int64_t wanted)
 {
     if (unread_is_off(u) || u->measure == NULL) {
         return unread_spare(u);
@@ -205,29 +205,29 @@ int64_t unread_free_bytes(const struct unread *u, int64_t wanted)
     return unread_measure(u, wanted);
 }
 
-enum unread_verdict unread_request(struct unread *u, uint64_t bytes,
+enum memory_verdict memory_request(struct memory_budget *u, uint64_t bytes,
                                    int64_t freed_soon)
 {
     int64_t wanted = (int64_t)bytes;
-    if (bytes <= UNREAD_LARGE_BYTES || unread_is_off(u) ||
-        (u->measure ? unread_has_free(u, wanted) : unread_fits(u, bytes))) {
-        return UNREAD_FITS;
+    if (bytes <= ADMIT_LARGE_BYTES || unread_is_off(u) ||
+        (u->measure ? unread_has_free(u, wanted) : memory_fits(u, bytes))) {
+        return MEMORY_FITS;
     }
     int64_t responses = unread_responses(u);
     freed_soon += u->promised + (responses > unread_granted(u) ? responses : 0);
     int64_t least = wanted - (freed_soon > 0 ? freed_soon : 0);
-    if (unread_free_bytes(u, least) < least) {
-        return UNREAD_TOO_LARGE;
+    if (memory_reclaim(u, least) < least) {
+        return MEMORY_TOO_LARGE;
     }
     if (wanted >= unread_requested(u)) {
         u->requested = wanted;
-        u->requested_until_ms = clock_rough_ms() + 2 * UNREAD_CHECK_MS;
+        u->requested_until_ms = clock_rough_ms() + 2 * ADMIT_CHECK_MS;
     }
-    unread_note_wait(u);
-    return UNREAD_WAIT;
+    memory_note_wait(u);
+    return MEMORY_WAIT;
 }
 
-void unread_refuse(struct unread *u, enum refusal_reason reason,
+void memory_refuse(struct memory_budget *u, enum refusal_reason reason,
                    struct slice client, const char *cause)
 {
     if (u) {
@@ -237,13 +237,13 @@ void unread_refuse(struct unread *u, enum refusal_reason reason,
 
 /* ---- connections ---- */
 
-void unread_report(struct unread *u, struct unread_conn *c)
+void output_usage_report(struct memory_budget *u, struct output_usage *c)
 {
     size_t bytes = c->is_held_back ? 0 : c->bytes;
     int64_t more = (int64_t)bytes - (int64_t)c->reported;
     int64_t own = (int64_t)(c->bytes - c->shared) - (int64_t)c->reported_own;
     bool is_small =
-        llabs(more) < UNREAD_REPORT_BYTES && llabs(own) < UNREAD_REPORT_BYTES;
+        llabs(more) < ADMIT_SMALL_BYTES && llabs(own) < ADMIT_SMALL_BYTES;
     if (u == NULL || (is_small && (c->bytes || !(more | own)))) {
         return;
     }
@@ -258,8 +258,8 @@ void unread_report(struct unread *u, struct unread_conn *c)
     c->reported_own = c->bytes - c->shared;
 }
 
-bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
-                       uint64_t read)
+bool slow_reader_must_close(const struct memory_budget *u,
+                            struct output_usage *c, uint64_t read)
 {
     uint32_t holders = atomic_load(&u->holders);
     bool is_reading = c->reported == 0 || read != c->read_before;
@@ -280,19 +280,20 @@ bool unread_is_stalled(const struct unread *u, struct unread_conn *c,
     }
     /* Shared events raise the average of `queued` without taking memory. */
     int64_t used = atomic_load(&u->used);
-    bool is_large = sum >= all || (used > u->max &&
+    bool is_large = sum >= all || (used > u->share &&
                                    (int64_t)c->reported_own * holders >= used);
-    bool is_needed = is_awaited || unread_left(u) <= 0 || unread_is_full(u);
+    bool is_needed =
+        is_awaited || memory_for_responses(u) <= 0 || unread_is_full(u);
     return is_large && is_needed &&
            (c->stalled >= UNREAD_CHECKS_MAX ||
             c->critical > UNREAD_CHECKS_MAX ||
             c->slow >= UNREAD_SLOW_CHECKS_MAX);
 }
 
-void unread_log_closed(struct unread *u, const char *client, size_t bytes)
+void slow_reader_log(struct memory_budget *u, const char *client, size_t bytes)
 {
     char cause[100];
     snprintf(cause, sizeof cause,
              "other requests need the memory of its %zu unread bytes", bytes);
-    unread_refuse(u, REFUSAL_SLOW_READER, slice_str(client), cause);
+    memory_refuse(u, REFUSAL_SLOW_READER, slice_str(client), cause);
 }

@@ -1,0 +1,232 @@
+/* The limit for unread responses, shared by connections. */
+#include "../test.h"
+
+#include "base/admission/memory.h"
+#include "base/machine.h"
+
+enum { MAX = 1 << 20 };
+
+static void limits(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage c = {.bytes = MAX};
+    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    output_usage_report(&u, &c);
+    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    unread_count_read(&u, 1);
+    assert_true(!memory_admits_read(&u) && unread_has_room(&u));
+    unread_count_read(&u, -1);
+    unread_count_used(&u, 1);
+    assert_true(!memory_admits_read(&u) && !unread_has_room(&u));
+    assert_true(memory_admits_read(NULL) && unread_has_room(NULL));
+    u.share = 0;
+    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+}
+
+/* Small changes are not reported, so that short answers cost nothing. */
+static void reports(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage c = {.bytes = ADMIT_SMALL_BYTES - 1};
+    output_usage_report(&u, &c);
+    assert_int_equal(u.used + u.holders, 0);
+    c.bytes++;
+    output_usage_report(&u, &c);
+    assert_int_equal(u.used, ADMIT_SMALL_BYTES);
+    assert_int_equal(u.holders, 1);
+    c.bytes = 1;
+    output_usage_report(&u, &c);
+    assert_int_equal(u.used, ADMIT_SMALL_BYTES);
+    c.bytes = 0;
+    output_usage_report(&u, &c);
+    assert_int_equal(u.used + u.holders, 0);
+}
+
+/* Only a connection that is not read, and has its share or more, is closed. */
+static void stalled(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage large = {.bytes = 2 * MAX}, small = {.bytes = MAX / 2},
+                        reading = {.bytes = 2 * MAX};
+    output_usage_report(&u, &large);
+    output_usage_report(&u, &small);
+    output_usage_report(&u, &reading);
+    for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
+        bool is_last = i == UNREAD_CHECKS_MAX + 1;
+        memory_note_wait(&u);
+        assert_int_equal(slow_reader_must_close(&u, &large, 7), is_last);
+        assert_false(slow_reader_must_close(&u, &small, 7));
+        assert_false(slow_reader_must_close(&u, &reading, i));
+    }
+}
+
+static void shared_events_do_not_hide_a_stalled_connection(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage own[2] = {{.bytes = MAX}, {.bytes = MAX}};
+    struct output_usage waiting = {.bytes = 4 * MAX, .shared = 4 * MAX};
+    output_usage_report(&u, &own[0]);
+    output_usage_report(&u, &own[1]);
+    output_usage_report(&u, &waiting);
+    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        memory_note_wait(&u);
+        assert_int_equal(slow_reader_must_close(&u, &own[0], 0),
+                         i == UNREAD_CHECKS_MAX);
+    }
+}
+
+static void held_back_output_does_not_hide_a_stalled_connection(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage stalled = {.bytes = MAX}, waiting = {.bytes = 4 * MAX};
+    output_usage_report(&u, &stalled);
+    output_usage_report(&u, &waiting);
+    waiting.is_held_back = true;
+    output_usage_report(&u, &waiting);
+    assert_int_equal(memory_unread(&u), 5 * MAX);
+    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+        memory_note_wait(&u);
+        assert_int_equal(slow_reader_must_close(&u, &stalled, 0),
+                         i == UNREAD_CHECKS_MAX);
+    }
+    waiting.bytes = 0;
+    output_usage_report(&u, &waiting);
+    assert_int_equal(memory_unread(&u), MAX);
+    assert_int_equal(u.holders, 1);
+}
+
+/* Returns the number of checks until the connection is closed; 0: never. */
+static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage c = {.bytes = 2 * MAX};
+    output_usage_report(&u, &c);
+    for (int i = 1; i < 1000; i++) {
+        if (do_others_wait) {
+            memory_note_wait(&u);
+        }
+        if (slow_reader_must_close(&u, &c, i * bytes_per_check)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void a_slow_reader_is_closed_only_while_others_wait(void **state)
+{
+    enum { IN_A_MINUTE = 2 * MAX / (60000 / ADMIT_CHECK_MS) };
+    assert_int_equal(checks_until_closed(0, false), 0);
+    assert_int_equal(checks_until_closed(1, false), 0);
+    assert_int_equal(checks_until_closed(IN_A_MINUTE + 1, true), 0);
+    assert_int_equal(checks_until_closed(IN_A_MINUTE - 1, true),
+                     UNREAD_SLOW_CHECKS_MAX);
+}
+
+static void other_memory_counts_for_the_total(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct output_usage c = {.bytes = 2 * MAX};
+    unread_count_others(&u, MAX / 2);
+    assert_int_equal(memory_for_responses(&u), 4 * MAX);
+    unread_count_others(&u, 2 * MAX);
+    assert_int_equal(memory_for_responses(&u), 2 * MAX);
+    assert_false(unread_is_full(&u));
+    unread_count_others(&u, 3 * MAX / 2);
+    assert_int_equal(memory_for_responses(&u), 3 * MAX / 2);
+    assert_true(unread_is_full(&u) && !unread_is_critical(&u));
+    output_usage_report(&u, &c);
+    for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
+        assert_int_equal(slow_reader_must_close(&u, &c, i),
+                         i > UNREAD_CHECKS_MAX);
+    }
+    struct output_usage idle = {.bytes = MAX};
+    output_usage_report(&u, &idle);
+    assert_false(slow_reader_must_close(&u, &idle, 0));
+    assert_true(slow_reader_must_close(&u, &idle, 0));
+    idle.bytes = 0;
+    output_usage_report(&u, &idle);
+    unread_count_others(&u, -3 * MAX / 2);
+    assert_false(unread_is_full(&u) || slow_reader_must_close(&u, &c, 9));
+}
+
+static int64_t free_bytes;
+
+static int64_t measure(int64_t wanted)
+{
+    return free_bytes;
+}
+
+static void budgets_apply_only_with_limits(void **state)
+{
+    struct memory_budget u = {
+        .share = MAX, .measure = measure, .used = 5 * MAX};
+    free_bytes = 2 * MAX;
+    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    assert_int_equal(memory_for_responses(&u), 2 * MAX);
+    assert_true(memory_allows(&u, MEMORY_LASTING, MAX, false));
+    assert_false(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
+    free_bytes = 4 * MAX;
+    assert_true(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
+    u.has_limits = true;
+    assert_false(memory_admits_read(&u) || unread_has_room(&u));
+    assert_int_equal(memory_for_responses(&u), -MAX);
+    assert_false(memory_allows(&u, MEMORY_LASTING, MAX, false));
+}
+
+static void reads_wait_before_anything_is_rejected(void **state)
+{
+    struct memory_budget u = {
+        .share = MAX, .measure = measure, .used = 5 * MAX};
+    free_bytes = MAX - 1;
+    assert_false(unread_has_room(&u));
+    for (int use = MEMORY_LASTING; use >= MEMORY_SMALL_REQUEST; use--) {
+        assert_true(memory_allows(&u, use, MAX, true));
+        assert_true(atomic_exchange(&u.waits, 0) > 0);
+        assert_false(unread_is_critical(&u));
+        free_bytes = MAX / 4 * use - 1;
+        assert_false(memory_allows(&u, use, MAX, true));
+        assert_true(memory_allows(&u, use, 1000, true));
+    }
+    assert_true(unread_is_critical(&u));
+}
+
+static void refusals_form_a_series_until_they_pause(void **state)
+{
+    struct refusals r = {0};
+    for (uint64_t now_ms = 1; now_ms <= 3; now_ms++) {
+        refusal_record(&r, now_ms, REFUSAL_LIMIT, slice_str("a"), "test");
+    }
+    assert_int_equal(r.next_log_ms[REFUSAL_LIMIT], 1 + REFUSAL_LOG_MS);
+    assert_int_equal(refusal_recent_count(&r, 2 + REFUSAL_SERIES_MS), 3);
+    assert_int_equal(refusal_recent_count(&r, 3 + REFUSAL_SERIES_MS), 0);
+    refusal_record(&r, 3 + REFUSAL_SERIES_MS, REFUSAL_LIMIT, slice_str("a"),
+                   "test");
+    assert_int_equal(refusal_recent_count(&r, 3 + REFUSAL_SERIES_MS), 1);
+    assert_int_equal(r.counts[REFUSAL_LIMIT], 4);
+}
+
+static void follows_memory(void **state)
+{
+    struct memory_budget u;
+    process_budget_init(&u);
+    assert_int_equal(u.share, machine_memory_bytes() / 8);
+    assert_true(u.share > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(limits),
+        cmocka_unit_test(reports),
+        cmocka_unit_test(stalled),
+        cmocka_unit_test(held_back_output_does_not_hide_a_stalled_connection),
+        cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
+        cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
+        cmocka_unit_test(other_memory_counts_for_the_total),
+        cmocka_unit_test(budgets_apply_only_with_limits),
+        cmocka_unit_test(reads_wait_before_anything_is_rejected),
+        cmocka_unit_test(refusals_form_a_series_until_they_pause),
+        cmocka_unit_test(follows_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
