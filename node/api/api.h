@@ -17,10 +17,6 @@
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"
 
-/* After this much work in a pass of the loop, further reads wait for the next
- * pass. The unit is that of mvcc_work(). */
-enum { API_PASS_WORK_MAX = 16 << 20 };
-
 /* Provided by the server, for what is outside this module. */
 struct api_callbacks {
     /* LeaseKeepAlive and LeaseTimeToLive are served by the leader; on any

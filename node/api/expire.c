@@ -156,7 +156,7 @@ void api_expire_adjust_grace(struct api *a)
  * the grace period. */
 void api_expire_excuse_step(struct api *a, uint64_t work)
 {
-    enum { LONG_STEP_WORK = 4 * API_PASS_WORK_MAX };
+    enum { LONG_STEP_WORK = 4 * ADMIT_PASS_WORK };
     struct api_grace *g = &a->grace;
     if (work < LONG_STEP_WORK || g->tick_ms == 0) {
         return;

@@ -27,8 +27,6 @@ enum {
     API_CHECKPOINT_PERIOD_MS = 500,
     API_CHECKPOINTS_MAX = 1000, /* in one entry */
     API_SMALL_BODY = 4096,      /* larger responses are shared, not copied */
-    /* A response of this size never fails for lack of memory. */
-    API_RESPONSE_BYTES_MIN = 4 << 20,
     /* A larger buffer is handed over to the call. */
     API_SCRATCH_KEEP = 256 << 10,
     API_SLICE_BYTES = 512 << 10, /* a slice ends soon after this many bytes */
@@ -38,8 +36,6 @@ enum {
     /* Long reads that take turns. All others have run one slice at most,
      * because an unfinished response holds memory. */
     API_READS_OPEN_MAX = 8,
-    /* A response up to this size needs no allowance. */
-    API_ROOM_SMALL_BYTES = 16 << 10,
     /* Refcount header, see api_body_begin(). */
     API_BODY_ROOM = sizeof(struct bytes),
     API_STREAM_FIRST_KEYS = 10,       /* in the first RangeStreamResponse */
@@ -52,9 +48,6 @@ enum {
     /* Watch responses to requests of a client that does not read them, at which
      * its requests are not read either. */
     API_WATCH_UNREAD_MAX = 65536,
-    /* While memory is short, a stream with more unsent gets no further events,
-     * and no further requests served. */
-    API_SHORT_QUEUE_BYTES = 1 << 10,
     API_KEEPALIVE_UNREAD_BYTES = 1 << 20,
     /* Unanswered requests of one stream at which the client is stopped; it
      * continues at half of them. */
@@ -64,10 +57,6 @@ enum {
     /* While a tenant has more unanswered renewals, each of its streams is
      * stopped at two. */
     API_KEEPALIVE_TENANT_MAX = 65536,
-    /* A follower forwards at most this many requests about leases at a time. */
-    API_FORWARDS_MAX = 256,
-    /* Calls that may send a request to every other member at a time. */
-    API_QUERIES_MAX = 8,
     API_SNAPSHOT_CHUNK = 32 << 10,
     API_SNAPSHOT_BATCH = 8, /* chunks prepared at a time */
     API_LEADERLESS_ELECTIONS = 3,
@@ -425,12 +414,12 @@ api_stream_takes_events(struct api_stream *s,
 {
     bool has_room = unread_has_room(s->api->config.budget);
     if (grpc_call_queued(s->call) <=
-        (has_room ? API_WATCH_QUEUE_BYTES : API_SHORT_QUEUE_BYTES)) {
+        (has_room ? API_WATCH_QUEUE_BYTES : ADMIT_TINY_BYTES)) {
         return true;
     }
-    grpc_call_on_drain(
-        s->call, has_room ? API_WATCH_DRAINED_BYTES : API_SHORT_QUEUE_BYTES,
-        drained);
+    grpc_call_on_drain(s->call,
+                       has_room ? API_WATCH_DRAINED_BYTES : ADMIT_TINY_BYTES,
+                       drained);
     return false;
 }
 

@@ -265,7 +265,7 @@ static void keepalive_control_flow(struct api_stream *s)
     struct keepalive *ka = s->state;
     size_t most = unread_has_room(s->api->config.budget)
                       ? API_KEEPALIVE_UNREAD_BYTES
-                      : API_SHORT_QUEUE_BYTES;
+                      : ADMIT_TINY_BYTES;
     bool is_unread = grpc_call_queued(s->call) > most;
     if (is_unread) {
         grpc_call_on_drain(s->call, most / 2, keepalive_drained);

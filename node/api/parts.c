@@ -32,7 +32,7 @@ struct bytes *api_body_detach(struct buf *body)
     uint8_t *data = buf_detach(body, &size);
     /* Spare capacity is not counted, and small responses are not rationed. */
     if (capacity - size > size / 4 ||
-        size <= API_BODY_ROOM + API_ROOM_SMALL_BYTES) {
+        size <= API_BODY_ROOM + ADMIT_SMALL_BYTES) {
         data = mem_realloc(data, size);
     }
     return bytes_init(data, (uint32_t)(size - API_BODY_ROOM));
@@ -72,8 +72,7 @@ int api_parts_count(struct api_parts *p, size_t other_bytes)
     size_t bytes = p->size + other_bytes;
     unread_count_read(p->budget, (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
-    return bytes > API_RESPONSE_BYTES_MIN &&
-                   memory_for_responses(p->budget) < 0 &&
+    return bytes > ADMIT_LARGE_BYTES && memory_for_responses(p->budget) < 0 &&
                    (memory_is_strict(p->budget) ||
                     memory_reclaim(p->budget, 0) < 0)
                ? ERR_TOO_LARGE
@@ -94,9 +93,8 @@ int api_parts_charge(struct api_parts *p, struct grpc_call *call,
 size_t api_body_bytes_max(const struct memory_budget *u, uint64_t promised)
 {
     int64_t half = memory_for_responses(u) / 2;
-    uint64_t bytes =
-        promised + (half < API_RESPONSE_BYTES_MIN ? API_RESPONSE_BYTES_MIN
-                                                  : (uint64_t)half);
+    uint64_t bytes = promised + (half < ADMIT_LARGE_BYTES ? ADMIT_LARGE_BYTES
+                                                          : (uint64_t)half);
     return bytes < APPLY_BODY_BYTES_MAX ? bytes : APPLY_BODY_BYTES_MAX;
 }
 

@@ -293,8 +293,7 @@ static void api_read_continue_rationed(struct api_call *c);
 static void api_read_await_rationed(struct read_call *r)
 {
     int err = 0;
-    if (!api_read_is_pinned(r) &&
-        api_read_held_bytes(r) <= API_ROOM_SMALL_BYTES) {
+    if (!api_read_is_pinned(r) && api_read_held_bytes(r) <= ADMIT_SMALL_BYTES) {
         buf_trim(r->ranges.body);
         err =
             api_parts_charge(&r->ranges.parts, r->base.call, &r->charged_bytes);
@@ -424,7 +423,7 @@ static bool api_read_poll_renewal(struct api_wait *w)
     enum {
         OWN_READ_MS = 100,
         /* Lookups at a frozen leader must leave slots for the renewals. */
-        SLOTS_MAX = API_FORWARDS_MAX / 4,
+        SLOTS_MAX = ADMIT_FORWARD_SLOTS / 4,
     };
     struct read_call *r = container_of(w, struct read_call, base.deferral);
     struct api_call *c = &r->base;

@@ -55,7 +55,7 @@ void api_room_renew(struct api *a)
 bool api_room_in_pass(const struct api *a)
 {
     return a->config.loop == NULL ||
-           api_room_work_since(a, a->passes.reads_began) < API_PASS_WORK_MAX;
+           api_room_work_since(a, a->passes.reads_began) < ADMIT_PASS_WORK;
 }
 
 /* ---- allowances ---- */
@@ -63,8 +63,7 @@ bool api_room_in_pass(const struct api *a)
 static uint64_t api_room_allowance(const struct api *a)
 {
     int64_t share = memory_for_responses(a->config.budget) / ALLOWANCE_DIVISOR;
-    return share > API_RESPONSE_BYTES_MIN ? (uint64_t)share
-                                          : API_RESPONSE_BYTES_MIN;
+    return share > ADMIT_LARGE_BYTES ? (uint64_t)share : ADMIT_LARGE_BYTES;
 }
 
 static uint64_t api_room_held(const struct api *a, const struct api_tenant *t)
@@ -95,7 +94,7 @@ bool api_room_take(struct grpc_call *call, uint64_t bytes)
     struct api_tenant *t = charge->account;
     const struct memory_budget *u = a->config.budget;
     if (bytes == 0 || memory_admits_read(u) ||
-        (bytes <= API_ROOM_SMALL_BYTES && memory_for_responses(u) > 0)) {
+        (bytes <= ADMIT_SMALL_BYTES && memory_for_responses(u) > 0)) {
         bytes = 0;
     } else if (api_room_held(a, t) - charge->response_bytes + bytes >
                api_room_allowance(a)) {
@@ -134,7 +133,7 @@ bool api_may_copy(struct grpc_call *call, size_t bytes)
     const struct api *a = api_of(call);
     struct api_tenant *t = api_charged_tenant(call);
     if (t->copies_until_ms > api_now_ms(a) + COPY_BURST_MS ||
-        (bytes > API_RESPONSE_BYTES_MIN &&
+        (bytes > ADMIT_LARGE_BYTES &&
          bytes / COPY_REQUESTS_MAX > a->config.request_bytes_max)) {
         return false;
     }

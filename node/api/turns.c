@@ -18,7 +18,7 @@ enum {
     TURN_WORK = 1 << 20,
     /* The work of a slice stays below this limit, even with a large last row.
      */
-    LONG_STEP_WORK = 2 * API_PASS_WORK_MAX,
+    LONG_STEP_WORK = 2 * ADMIT_PASS_WORK,
     /* Reads that begin in one pass after they have waited for memory. */
     MEMORY_TURNS_MAX = 16,
     /* Slots may be held for seconds. So when all are taken, a further quarter
@@ -31,8 +31,8 @@ static const uint32_t slots_max[API_NEEDS] = {
     /* This many jobs keep the hashing threads busy. The limit is low because
      * a job that has been handed to a thread cannot be canceled. */
     [API_NEEDS_HASHER] = 4,
-    [API_NEEDS_FORWARD] = API_FORWARDS_MAX,
-    [API_NEEDS_QUERY] = API_QUERIES_MAX,
+    [API_NEEDS_FORWARD] = ADMIT_FORWARD_SLOTS,
+    [API_NEEDS_QUERY] = ADMIT_QUERY_SLOTS,
 };
 
 void api_queues_init(struct api_queue queues[API_NEEDS])
@@ -98,7 +98,7 @@ static void api_turn_rest(struct api *a, enum api_need need,
                           struct api_queue *q, uint64_t work)
 {
     if (work >= LONG_STEP_WORK) {
-        q->rest_count = (uint32_t)(work / API_PASS_WORK_MAX);
+        q->rest_count = (uint32_t)(work / ADMIT_PASS_WORK);
         api_turn_join(a, need, q);
     }
 }

@@ -214,8 +214,8 @@ void api_watch(struct grpc_call *call, struct slice message)
     if (s->blocked_count > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
     } else if (!unread_has_room(s->api->config.budget) &&
-               grpc_call_queued(call) > API_SHORT_QUEUE_BYTES) {
-        grpc_call_on_drain(call, API_SHORT_QUEUE_BYTES, api_watch_drained);
+               grpc_call_queued(call) > ADMIT_TINY_BYTES) {
+        grpc_call_on_drain(call, ADMIT_TINY_BYTES, api_watch_drained);
         grpc_call_hold(call);
     }
     API_CALL_HOOKS(s->api, watch_request, call, slice_of(NULL, 0), 0);

@@ -127,7 +127,7 @@ int node_services_start(struct node *n)
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
-        .work_max = API_PASS_WORK_MAX,
+        .work_max = ADMIT_PASS_WORK,
         .budget = &n->budget,
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,

@@ -22,26 +22,14 @@
 
 #include "base/bytes.h"
 #include "base/refusal.h"
+#include "thresholds.h"
 
 enum {
-    /* A connection reports changes from this size on. */
-    ADMIT_SMALL_BYTES = 16 << 10,
-    /* Pause before a read that found no room is tried again. */
-    ADMIT_RETRY_MS = 5,
-    /* Above the limit, connections are checked in this interval, and closed if
-     * their clients have read nothing in so many intervals. */
-    ADMIT_CHECK_MS = 250,
     UNREAD_CHECKS_MAX = 4,
-    /* While others wait for memory, a client must also read this fraction of
-     * its responses in so many intervals, which is all of them in a minute. */
     UNREAD_SLOW_DIVISOR = 12,
     UNREAD_SLOW_CHECKS_MAX = 20,
-    UNREAD_CEILING_FACTOR = 4, /* the ceiling as a multiple of the limit */
-    ADMIT_PATIENCE_MS = 5000,  /* see `views_expire` */
-    /* Responses may always use this fraction of `max`. */
+    UNREAD_CEILING_FACTOR = 4,
     UNREAD_GRANTED_DIVISOR = 4,
-    /* Smaller allocations fit into the reserve of heap.h, and need no check. */
-    ADMIT_LARGE_BYTES = 4 << 20,
 };
 
 struct memory_budget {

@@ -8,19 +8,14 @@
  * probe now and then. When an entry is applied, all earlier ones leave the
  * window too.
  */
+#include "base/admission/thresholds.h"
 #include "internal.h"
-
-enum {
-    WINDOW_COUNT_MAX = 3072,
-    WINDOW_BYTES_MAX = 32 << 20,
-    WINDOW_PROBE_MS = 500,
-};
 
 bool replica_window_is_open(const struct replica *r)
 {
     const struct replica_window *w = &r->window;
-    return (w->count < WINDOW_COUNT_MAX && w->bytes < WINDOW_BYTES_MAX) ||
-           r->now_ms >= w->entered_ms + WINDOW_PROBE_MS;
+    return (w->count < ADMIT_WINDOW_ENTRIES && w->bytes < ADMIT_WINDOW_BYTES) ||
+           r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS;
 }
 
 void replica_window_enter(struct replica *r, struct replica_proposal *p)

@@ -24,9 +24,6 @@ enum {
      * of 4 KiB with one byte. With more memory it is that for unread responses.
      */
     GRPC_PARTIAL_BYTES_MIN = 128 << 20,
-    /* The memory of a call until its status is sent, even if it is rejected.
-     */
-    GRPC_NEW_CALL_BYTES = 6 << 10,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
     /* A call is counted at a fixed size, which must include its error. */
     GRPC_ECHOED_BYTES_MAX = 128,

@@ -17,7 +17,7 @@ void grpc_slow_readers_watch(struct grpc_server *s)
 static void grpc_slow_readers_pause(struct grpc_conn *gc)
 {
     /* A call that has ended keeps its memory until its last frame is sent. */
-    h2_conn_count_frames(gc->h2, GRPC_NEW_CALL_BYTES);
+    h2_conn_count_frames(gc->h2, ADMIT_CALL_BYTES);
     if (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
         !unread_has_room(gc->server->config.budget)) {
         gc->is_paused = true;

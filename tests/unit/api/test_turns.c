@@ -123,7 +123,7 @@ static void lists_of_leases_wait_for_memory_in_turns(void **state)
 /* Each list counts as the work of three passes. */
 static void passes_without_reads_follow_a_long_step(void **state)
 {
-    enum { LEASES = 3 * API_PASS_WORK_MAX / MVCC_ROW_WORK, LISTS = 3 };
+    enum { LEASES = 3 * ADMIT_PASS_WORK / MVCC_ROW_WORK, LISTS = 3 };
     Pb__LeaseLeasesRequest q = PB__LEASE_LEASES_REQUEST__INIT;
     budget.share = 1 << 30;
     for (int i = 1; i <= LEASES; i++) {
@@ -218,7 +218,7 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         struct grpc_call c;
         call_init(&c, paths[i]);
         assert_true(api_intercept(fake.api, &c));
-        c.queued = 2 * API_SHORT_QUEUE_BYTES;
+        c.queued = 2 * ADMIT_TINY_BYTES;
         for (int is_short = 0; is_short < 2; is_short++) {
             budget.used = budget.share + is_short;
             call_pb(&c, requests[i]);
@@ -457,7 +457,7 @@ static void a_view_of_many_ranges_examines_few_keys(void **state)
 
 static bool spend_a_pass(struct api_wait *w)
 {
-    api_room_spend(fake.api, API_PASS_WORK_MAX);
+    api_room_spend(fake.api, ADMIT_PASS_WORK);
     return true;
 }
 
@@ -639,8 +639,7 @@ static void check_small_stream(const Pb__RangeRequest *q)
     assert_false(calls[CALLS - 1].finished);
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
-    assert_in_range(c.sent.size, API_ROOM_SMALL_BYTES * 3 / 4,
-                    API_ROOM_SMALL_BYTES);
+    assert_in_range(c.sent.size, ADMIT_SMALL_BYTES * 3 / 4, ADMIT_SMALL_BYTES);
     call_end(&c);
 }
 
@@ -679,7 +678,7 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     use_up_the_allowance();
     run_range_stream(&c, q);
     assert_false(c.finished);
-    assert_in_range(c.sent.size, early_bytes_min, API_ROOM_SMALL_BYTES);
+    assert_in_range(c.sent.size, early_bytes_min, ADMIT_SMALL_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
     assert_int_equal(budget.begun + budget.used, budget.share + 1);
     budget.used = 0;
@@ -697,7 +696,7 @@ static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
     enum { KEYS = APPLY_STEP_KEYS - 1 };
     Pb__RangeRequest q = small_keys();
     put_small_keys("s/", KEYS);
-    check_large_stream(&q, KEYS, API_ROOM_SMALL_BYTES / 2);
+    check_large_stream(&q, KEYS, ADMIT_SMALL_BYTES / 2);
     q.limit = -1;
     check_large_stream(&q, KEYS, 0);
     q.limit = 0;
@@ -892,7 +891,7 @@ static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
     c.thread = 1;
     c.discards = true;
     call_pb(&c, &q);
-    while (budget.begun <= API_RESPONSE_BYTES_MIN) {
+    while (budget.begun <= ADMIT_LARGE_BYTES) {
         assert_false(c.work(&c, c.work_ctx));
     }
     c.must_yield = GRPC_MAY_RETURN;
@@ -947,7 +946,7 @@ static void short_of_memory_an_observer_has_to_read_first(void **state)
     confirm_reads(0);
     api_later_fire(fake.api);
     assert_int_equal(c.count, 1);
-    c.queued = 2 * API_SHORT_QUEUE_BYTES;
+    c.queued = 2 * ADMIT_TINY_BYTES;
     budget.used = budget.share + 1;
     put_leader();
     put_leader();
@@ -985,8 +984,8 @@ static void txns_with_many_operations_are_decoded_in_turns(void **state)
     for (int i = 0; i < CALLS / 5; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Txn", &outer);
     }
-    assert_in_range(fake.api->passes.spent, API_PASS_WORK_MAX / 2,
-                    API_PASS_WORK_MAX / 2 * 3);
+    assert_in_range(fake.api->passes.spent, ADMIT_PASS_WORK / 2,
+                    ADMIT_PASS_WORK / 2 * 3);
     loop_free(fake.api->config.loop);
     fake.api->config.loop = NULL;
     api_later_fire(fake.api);
@@ -1016,13 +1015,14 @@ static void forwarded_renewals_take_turns(void **state)
     }
     /* The second tenant does not wait for the first one's slots. */
     api_later_fire(fake.api);
-    assert_int_equal(fake.forwarded_count, API_FORWARDS_MAX + 8);
+    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS + 8);
     assert_int_equal(fake.forwarded, CALLS - 1 + 7);
     for (int i = 0; i < fake.forwarded_count; i++) {
         fake_renewed(i, 0, 1);
         api_later_fire(fake.api);
         assert_true(i != 9 || fake.forwarded == CALLS - 1 + 8);
-        assert_in_range(fake.forwarded_count - i - 1, 0, API_FORWARDS_MAX + 8);
+        assert_in_range(fake.forwarded_count - i - 1, 0,
+                        ADMIT_FORWARD_SLOTS + 8);
     }
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(calls[i].count, 10);
@@ -1057,7 +1057,7 @@ static void lookups_at_a_frozen_leader_leave_slots_for_renewals(void **state)
         call_pb(&calls[i], &q);
     }
     api_tick(fake.api, fake.api->tick_ms + 1000);
-    assert_int_equal(lookups.count, API_FORWARDS_MAX / 4);
+    assert_int_equal(lookups.count, ADMIT_FORWARD_SLOTS / 4);
     for (int i = 0; i < lookups.count; i++) {
         lookups.done(lookups.ctx[i], ERR_TIMEOUT, slice_str(""));
     }
@@ -1103,7 +1103,7 @@ static void pass_ttl(void *ctx, int64_t lease,
     passed.contexts[passed.count++] = done_ctx;
 }
 
-/* API_QUERIES_MAX slots are free. The second tenant asks last. */
+/* ADMIT_QUERY_SLOTS slots are free. The second tenant asks last. */
 static void check_passed_requests(const char *path, const void *request)
 {
     memset(&passed, 0, sizeof passed);
@@ -1112,11 +1112,11 @@ static void check_passed_requests(const char *path, const void *request)
     }
     confirm_reads(0);
     for (int i = 0; i < CALLS; i++) {
-        assert_in_range(passed.count - i, 1, API_QUERIES_MAX);
+        assert_in_range(passed.count - i, 1, ADMIT_QUERY_SLOTS);
         passed.on_ttl(passed.contexts[i], ERR_LEASE_NOT_FOUND, NULL);
         api_later_fire(fake.api);
     }
-    assert_ptr_equal(passed.contexts[API_QUERIES_MAX + 1],
+    assert_ptr_equal(passed.contexts[ADMIT_QUERY_SLOTS + 1],
                      grpc_call_ctx(&calls[CALLS - 1]));
     assert_int_equal(count_finished(GRPC_OK), CALLS);
     end_calls();
@@ -1129,7 +1129,7 @@ static void forwarded_times_to_live_take_turns(void **state)
     fake.status.role = RAFT_FOLLOWER;
     fake.api->config.callbacks.forward_timetolive = pass_ttl;
     struct api_tenant *others = api_tenant_get(fake.api, slice_str("c"), false);
-    for (int i = 0; i < API_FORWARDS_MAX * 5 / 4 - API_QUERIES_MAX; i++) {
+    for (int i = 0; i < ADMIT_FORWARD_SLOTS * 5 / 4 - ADMIT_QUERY_SLOTS; i++) {
         api_slot_take(fake.api, others, API_NEEDS_FORWARD);
     }
     check_passed_requests("/etcdserverpb.Lease/LeaseTimeToLive", &q);

@@ -295,7 +295,7 @@ static void statuses_after_the_last_read_count_as_unread(void **state)
         WAIT_FOR(f, f->handled == handled);
     }
     assert_true((size_t)server_budget->used + ADMIT_SMALL_BYTES >=
-                unsent_frames(f) * GRPC_NEW_CALL_BYTES);
+                unsent_frames(f) * ADMIT_CALL_BYTES);
     conn_close(f->conn, false);
     run(f);
     for (int i = 0; i < sent; i++) {

@@ -46,7 +46,7 @@ static void an_error_about_a_long_header_is_small(void **state)
         const char *text = grpc_methods_missing(&no_methods, &a,
                                                 slice_of(value, sizeof value));
         assert_in_range(grpc_status_encode(&a, text).size, 128, 1200);
-        assert_in_range(a.used, 128, GRPC_NEW_CALL_BYTES / 2);
+        assert_in_range(a.used, 128, ADMIT_CALL_BYTES / 2);
         arena_release(&a);
     }
 }

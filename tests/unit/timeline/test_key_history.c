@@ -183,11 +183,11 @@ static void queries_take_turns(void **state)
     }
     confirm_reads(0);
     for (int i = 0; i < CALLS; i++) {
-        assert_in_range(node.asked_count - i, 1, API_QUERIES_MAX);
+        assert_in_range(node.asked_count - i, 1, ADMIT_QUERY_SLOTS);
         fake_member_answers(i, slice_of(NULL, 0));
         api_later_fire(fake.api);
     }
-    assert_ptr_equal(node.asked[API_QUERIES_MAX + 1].ctx,
+    assert_ptr_equal(node.asked[ADMIT_QUERY_SLOTS + 1].ctx,
                      api_call_data(grpc_call_ctx(&calls[CALLS - 1])));
     for (int i = 0; i < CALLS; i++) {
         check(&calls[i], "2");
