@@ -108,7 +108,7 @@ static void proxy_forward_on_message(void *ctx, struct slice answer)
         grpc_call_queued(f->call) > PROXY_STREAM_QUEUE_BYTES) {
         /* The stream's queued responses count as unread, so the stream needs no
          * reservation. */
-        proxy_room_release(f->proxy, f->call);
+        proxy_admission_release(f->proxy, f->call);
         f->is_paused = true;
         upstream_pause(f->up, true);
         grpc_call_on_drain(f->call, PROXY_STREAM_DRAINED_BYTES,

@@ -2,9 +2,9 @@
 #ifndef PROXY_INTERNAL_H
 #define PROXY_INTERNAL_H
 
+#include "base/admission/fair_queue.h"
 #include "base/admission/memory.h"
 #include "base/err.h"
-#include "base/rota.h"
 #include "cache.h"
 #include "config.h"
 #include "gateway/gateway.h"
@@ -21,7 +21,7 @@
 enum {
     /* Least limit for a client's message; --max-send-bytes may raise it. */
     PROXY_MESSAGE_BYTES_MAX = 4 << 20,
-    PROXY_RESPONSE_BYTES = 1 << 20, /* see room.c */
+    PROXY_RESPONSE_BYTES = 1 << 20, /* see admission.c */
     PROXY_DIAL_MS = 2000,
     /* upstream_config.no_leader_retries. With the pauses of uplink.c, 24
      * retries take ten seconds, which is enough for several elections. */
@@ -63,9 +63,10 @@ struct proxy {
     struct secure secure;
     struct upstream *upstream;
     struct grpc_server *grpc;
-    struct memory_budget budget; /* room.c has this and the following two */
-    struct rota waiting;
-    struct timer *room;
+    struct memory_budget
+        budget; /* admission.c has this and the following two */
+    struct fair_queue waiting;
+    struct timer *retry;
     struct admin_http2 pages;
     struct grpc_method methods[PROXY_METHODS_MAX];
     struct proxy_method method_states[PROXY_METHODS_MAX];
@@ -133,13 +134,13 @@ void proxy_forward_end(struct grpc_call *call);
 /* Ends the call with INTERNAL, as a server does for a malformed message. */
 void proxy_fail_unmarshal(struct grpc_call *call);
 
-/* room.c */
-void proxy_room_open(struct proxy *p);
-void proxy_room_close(struct proxy *p);
+/* admission.c */
+void proxy_admission_open(struct proxy *p);
+void proxy_admission_close(struct proxy *p);
 /* For grpc_server_config.intercept. */
-bool proxy_room_intercept(void *ctx, struct grpc_call *call);
+bool proxy_admission_intercept(void *ctx, struct grpc_call *call);
 /* Call at the end of each call. */
-void proxy_room_release(struct proxy *p, struct grpc_call *call);
+void proxy_admission_release(struct proxy *p, struct grpc_call *call);
 
 /* kv.c */
 void proxy_range_message(struct grpc_call *call, struct slice message);

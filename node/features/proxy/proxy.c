@@ -26,7 +26,7 @@ static void on_handled(void *ctx, struct grpc_call *call, enum grpc_code code,
 {
     struct proxy_method *state = grpc_call_user(call);
     state->handled[code]++;
-    proxy_room_release(ctx, (struct grpc_call *)(uintptr_t)call);
+    proxy_admission_release(ctx, (struct grpc_call *)(uintptr_t)call);
 }
 
 static void to_http(struct proxy *p, struct conn *c,
@@ -50,7 +50,7 @@ static uint32_t proxy_message_bytes_max(const struct proxy *p)
 static void start_grpc(struct proxy *p)
 {
     const struct proxy_config *c = p->config;
-    proxy_room_open(p);
+    proxy_admission_open(p);
     for (uint32_t i = 0; i < proxy_route_count; i++) {
         const struct proxy_route *r = &proxy_routes[i];
         p->method_states[i] = (struct proxy_method){.proxy = p, .route = r};
@@ -75,7 +75,7 @@ static void start_grpc(struct proxy *p)
         .method_count = p->method_count,
         .on_started = on_started,
         .on_handled = on_handled,
-        .intercept = proxy_room_intercept,
+        .intercept = proxy_admission_intercept,
         .ctx = p,
         .pages = &p->pages.handler,
     };
@@ -303,7 +303,7 @@ static void proxy_stop(struct proxy *p)
         grpc_server_stop(p->grpc, GRPC_UNAVAILABLE, PROTO_STOPPED_TEXT,
                          one_stopped, p);
         loop_run(p->loop);
-        proxy_room_close(p);
+        proxy_admission_close(p);
         grpc_server_free(p->grpc);
         proxy_streams_close(p);
         cache_free(p->cache);

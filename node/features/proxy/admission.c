@@ -7,18 +7,18 @@
  */
 #include "internal.h"
 
-struct room_wait {
-    struct list link;
+struct waiting_call {
+    struct waiter waiter;
     struct grpc_call *call;
 };
 
-static bool proxy_room_is_for(const struct grpc_call *call)
+static bool proxy_admission_is_for(const struct grpc_call *call)
 {
     static const char keys[] = RPC_OF_KV;
     return strncmp(grpc_call_method(call)->path, keys, sizeof keys - 1) == 0;
 }
 
-static uint64_t proxy_room_client_of(const struct grpc_call *call)
+static uint64_t proxy_admission_client_of(const struct grpc_call *call)
 {
     struct slice token = grpc_call_metadata(call, "token");
     token = token.size ? token : grpc_call_metadata(call, "authorization");
@@ -26,19 +26,18 @@ static uint64_t proxy_room_client_of(const struct grpc_call *call)
 }
 
 /* Removes the call whose turn it is; NULL: none waits. */
-static struct grpc_call *proxy_room_next(struct proxy *p)
+static struct grpc_call *proxy_admission_next(struct proxy *p)
 {
-    struct list *queue = rota_next(&p->waiting);
-    if (queue == NULL) {
+    struct waiter *w = fair_queue_take(&p->waiting, loop_now_ms(p->loop));
+    if (w == NULL) {
         return NULL;
     }
-    struct room_wait *w = container_of(queue->next, struct room_wait, link);
-    list_remove(&w->link);
-    return w->call;
+    fair_queue_end_turn(&p->waiting);
+    return container_of(w, struct waiting_call, waiter)->call;
 }
 
 /* The next response may be large, and is copied. */
-static bool proxy_room_is_free(struct proxy *p)
+static bool proxy_admission_is_free(struct proxy *p)
 {
     struct memory_budget *u = &p->budget;
     return memory_admits_read(u) &&
@@ -46,31 +45,32 @@ static bool proxy_room_is_free(struct proxy *p)
             memory_request(u, 3 * (uint64_t)u->share, 0) != MEMORY_WAIT);
 }
 
-static void proxy_room_take(struct proxy *p, struct grpc_call *call)
+static void proxy_admission_take(struct proxy *p, struct grpc_call *call)
 {
     grpc_call_set_meter(call, p); /* marks the call as counted */
     unread_count_read(&p->budget, PROXY_RESPONSE_BYTES);
 }
 
-bool proxy_room_intercept(void *ctx, struct grpc_call *call)
+bool proxy_admission_intercept(void *ctx, struct grpc_call *call)
 {
     struct proxy *p = ctx;
-    if (!proxy_room_is_for(call)) {
+    if (!proxy_admission_is_for(call)) {
         return true;
     }
-    if (rota_is_idle(&p->waiting) && proxy_room_is_free(p)) {
-        proxy_room_take(p, call);
+    if (fair_queue_is_idle(&p->waiting) && proxy_admission_is_free(p)) {
+        proxy_admission_take(p, call);
         return true;
     }
-    struct room_wait *w = arena_zalloc(grpc_call_arena(call), sizeof *w);
+    struct waiting_call *w = arena_zalloc(grpc_call_arena(call), sizeof *w);
     w->call = grpc_call_ref(call);
-    rota_add(&p->waiting, proxy_room_client_of(call), &w->link);
+    fair_queue_add(&p->waiting, proxy_admission_client_of(call), &w->waiter,
+                   loop_now_ms(p->loop));
     grpc_call_hold(call);
-    timer_start(p->room, ADMIT_RETRY_MS, 0);
+    timer_start(p->retry, ADMIT_RETRY_MS, 0);
     return true;
 }
 
-void proxy_room_release(struct proxy *p, struct grpc_call *call)
+void proxy_admission_release(struct proxy *p, struct grpc_call *call)
 {
     if (grpc_call_meter(call)) {
         grpc_call_set_meter(call, NULL);
@@ -78,36 +78,36 @@ void proxy_room_release(struct proxy *p, struct grpc_call *call)
     }
 }
 
-static void proxy_room_retry(void *ctx)
+static void proxy_admission_retry(void *ctx)
 {
     struct proxy *p = ctx;
     struct grpc_call *call;
-    while (!rota_is_idle(&p->waiting) && proxy_room_is_free(p) &&
-           (call = proxy_room_next(p))) {
+    while (!fair_queue_is_idle(&p->waiting) && proxy_admission_is_free(p) &&
+           (call = proxy_admission_next(p))) {
         if (grpc_call_alive(call)) {
-            proxy_room_take(p, call);
+            proxy_admission_take(p, call);
             grpc_call_resume(call);
         }
         grpc_call_unref(call);
     }
-    if (!rota_is_idle(&p->waiting)) {
+    if (!fair_queue_is_idle(&p->waiting)) {
         memory_note_wait(&p->budget);
-        timer_start(p->room, ADMIT_RETRY_MS, 0);
+        timer_start(p->retry, ADMIT_RETRY_MS, 0);
     }
 }
 
-void proxy_room_open(struct proxy *p)
+void proxy_admission_open(struct proxy *p)
 {
     process_budget_init(&p->budget);
-    rota_init(&p->waiting);
-    p->room = timer_new(p->loop, proxy_room_retry, p);
+    fair_queue_init(&p->waiting, QUEUE_MEMORY);
+    p->retry = timer_new(p->loop, proxy_admission_retry, p);
 }
 
-void proxy_room_close(struct proxy *p)
+void proxy_admission_close(struct proxy *p)
 {
-    for (struct grpc_call *call; (call = proxy_room_next(p));) {
+    for (struct grpc_call *call; (call = proxy_admission_next(p));) {
         grpc_call_unref(call);
     }
-    rota_release(&p->waiting);
-    timer_free(p->room);
+    fair_queue_release(&p->waiting);
+    timer_free(p->retry);
 }

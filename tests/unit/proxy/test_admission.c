@@ -67,21 +67,21 @@ static int calls_ahead_of(struct grpc_call later, struct grpc_call flooding)
     struct grpc_call flood[FLOOD];
     assert_int_equal(loop_new(&proxy.loop), 0);
     arena_init(&arena);
-    proxy_room_open(&proxy);
+    proxy_admission_open(&proxy);
     proxy.budget.share = 1; /* room for one call at a time */
     for (int i = 0; i < FLOOD; i++) {
         flood[i] = flooding;
-        proxy_room_intercept(&proxy, &flood[i]);
+        proxy_admission_intercept(&proxy, &flood[i]);
     }
-    proxy_room_intercept(&proxy, &later);
+    proxy_admission_intercept(&proxy, &later);
     int count = 0;
     for (resumed = &flood[0]; later.is_held; count++) {
-        proxy_room_release(&proxy, resumed);
+        proxy_admission_release(&proxy, resumed);
         for (resumed = NULL; resumed == NULL;) {
             uv_run(loop_uv(proxy.loop), UV_RUN_ONCE);
         }
     }
-    proxy_room_close(&proxy);
+    proxy_admission_close(&proxy);
     loop_free(proxy.loop);
     arena_release(&arena);
     return count;
