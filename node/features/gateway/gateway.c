@@ -79,7 +79,7 @@ void gateway_drop_body(struct gateway_call *c)
 
 static void gateway_free_call(struct gateway_call *c)
 {
-    gateway_turns_leave(c);
+    gateway_conversion_leave(c);
     gateway_key_free(c->key);
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
@@ -287,7 +287,7 @@ void gateway_convert(struct gateway_call *c)
         gateway_stream_body(c, false);
     }
     /* The transport continues only once the stream has caught up. */
-    c->handler->hold(c->ctx, !list_empty(&c->in_turns));
+    c->handler->hold(c->ctx, !list_empty(&c->waiter.link));
     if (!c->has_body_ended) {
         gateway_count_body(c);
     } else if (c->early) {
@@ -312,12 +312,12 @@ void gateway_body(struct gateway_call *c, struct slice data)
         gateway_drop_body(c);
         c->is_too_large = true;
     }
-    if (gateway_takes_many(c) && gateway_turns_is_full(c)) {
+    if (gateway_takes_many(c) && gateway_conversion_is_full(c)) {
         gateway_reject(
             c, gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
         return;
     }
-    if (gateway_takes_many(c) && gateway_turns_take(c)) {
+    if (gateway_takes_many(c) && gateway_conversion_take(c)) {
         gateway_stream_body(c, false);
     }
     gateway_count_body(c);
@@ -344,11 +344,11 @@ void gateway_body_end(struct gateway_call *c)
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
-    } else if (gateway_turns_is_full(c)) {
+    } else if (gateway_conversion_is_full(c)) {
         gateway_call_fail(
             c, GRPC_RESOURCE_EXHAUSTED,
             gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
-    } else if (gateway_turns_take(c)) {
+    } else if (gateway_conversion_take(c)) {
         gateway_convert(c);
     }
 }
@@ -453,7 +453,7 @@ struct gateway_call *gateway_start(struct gateway *g, const char *method,
     c->gateway = g;
     c->handler = h;
     c->ctx = ctx;
-    list_init(&c->in_turns);
+    list_init(&c->waiter.link);
     c->channel = grpc_channel_new_local(g->config.loop, g->config.server);
     buf_init(&c->body, gateway_body_bytes_max(g, path));
     grpc_channel_limit_memory(c->channel, g->config.budget);
@@ -554,15 +554,15 @@ struct gateway *gateway_new(const struct gateway_config *config)
      * large with its own error text. */
     buf_init(&g->wire, (size_t)config->message_bytes_max * 6);
     g->logins = gateway_logins_new();
-    gateway_turns_init(&g->turns, config->loop);
+    gateway_conversion_init(g);
     return g;
 }
 
 void gateway_free(struct gateway *g)
 {
     if (g) {
-        timer_free(g->turns.timer);
-        rota_release(&g->turns.queues);
+        timer_free(g->conversion.timer);
+        fair_queue_release(&g->conversion.queue);
         tally_release(&g->waiting);
         tally_release(&g->pinned);
         gateway_queues_free(g->queues);

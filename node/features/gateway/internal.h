@@ -2,7 +2,7 @@
 #ifndef GATEWAY_INTERNAL_H
 #define GATEWAY_INTERNAL_H
 
-#include "base/rota.h"
+#include "base/admission/fair_queue.h"
 #include "base/tally.h"
 #include "gateway.h"
 #include "pbjson/pbjson.h"
@@ -52,9 +52,8 @@ struct key_queues;
 struct gateway_key;
 
 /* Calls whose bodies wait to be converted. */
-struct gateway_turns {
-    struct rota queues;
-    uint32_t waiting_count;
+struct gateway_conversion {
+    struct fair_queue queue;
     size_t spent_bytes;  /* converted in this pass */
     struct timer *timer; /* fires in the next pass */
 };
@@ -66,7 +65,7 @@ struct gateway {
     struct buf wire; /* the request that is being encoded */
     struct key_logins *logins;
     struct key_queues *queues;
-    struct gateway_turns turns;
+    struct gateway_conversion conversion;
     struct tally waiting;
     struct tally pinned;
 };
@@ -86,19 +85,17 @@ struct gateway_call {
     bool is_body_bad;    /* a stream's body is not JSON; the rest is ignored */
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
-    struct list in_turns;
+    struct waiter waiter;
     struct tally_part pinned;  /* This is in bytes; see gateway_pin_body(). */
     struct tally_part waiting; /* The amount is 1 while the call waits. */
     uint64_t client;           /* gateway_hash_client(); 0: not computed yet */
-    /* A stream has converted `pass_bytes` in the pass that began at `pass_ns`.
-     */
-    uint64_t pass_ns, pass_bytes;
-    int open_watches;  /* /v3/watch: created and not canceled */
-    bool was_canceled; /* one of the watches was canceled */
-    bool was_sent;     /* the gRPC call was started */
-    bool is_paused;    /* see gateway_pause() */
-    bool has_head;     /* handler->head was called */
-    int json_err;      /* The error of converting the response to JSON. */
+    uint64_t pass_ns;          /* the pass that converted the last message */
+    int open_watches;          /* /v3/watch: created and not canceled */
+    bool was_canceled;         /* one of the watches was canceled */
+    bool was_sent;             /* the gRPC call was started */
+    bool is_paused;            /* see gateway_pause() */
+    bool has_head;             /* handler->head was called */
+    int json_err; /* The error of converting the response to JSON. */
     /* An error that is found without a call to the server; 0: none. */
     enum grpc_code early;
     const char *early_text;
@@ -144,20 +141,20 @@ void gateway_wait_end(struct gateway_call *c);
 bool gateway_pin_body(struct gateway_call *c);
 void gateway_unpin_body(struct gateway_call *c);
 
-/* turns.c */
-void gateway_turns_init(struct gateway_turns *t, struct loop *l);
+/* conversion.c */
+void gateway_conversion_init(struct gateway *g);
 /* Returns true if the call must be rejected, because its client already has too
  * many waiting requests. */
-bool gateway_turns_is_full(struct gateway_call *c);
+bool gateway_conversion_is_full(struct gateway_call *c);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
-bool gateway_turns_take(struct gateway_call *c);
+bool gateway_conversion_take(struct gateway_call *c);
 /* Counts a stream's message, or the part that has arrived. Returns false if the
  * stream's next message must wait. */
-bool gateway_turns_count(struct gateway_call *c, size_t bytes);
+bool gateway_conversion_count(struct gateway_call *c, size_t bytes);
 /* Lets a call that does not wait yet go on in a later pass. */
-void gateway_turns_wait(struct gateway_call *c);
-void gateway_turns_leave(struct gateway_call *c);
+void gateway_conversion_wait(struct gateway_call *c);
+void gateway_conversion_leave(struct gateway_call *c);
 /* A hash of the user, or of the token if that belongs to none. */
 uint64_t gateway_hash_caller(const struct gateway_call *c);
 /* A hash of the user, or of the address if there is none. */

@@ -83,7 +83,7 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
         size_t size = rest.size;
         rc = gateway_stream_send_next(c, &rest, is_end, &why);
         bool may_continue =
-            gateway_turns_count(c, rc == 1 ? size - rest.size : size);
+            gateway_conversion_count(c, rc == 1 ? size - rest.size : size);
         has_more = rc == 1 && rest.size && !may_continue;
     }
     if (rest.size < c->body.size) {
@@ -105,7 +105,7 @@ void gateway_stream_body(struct gateway_call *c, bool is_end)
     }
     buf_release(&why);
     if (has_more) {
-        gateway_turns_wait(c);
+        gateway_conversion_wait(c);
     }
     if (!is_end || has_more) {
         return;

@@ -1,0 +1,157 @@
+/*
+ * Limits the JSON that one pass of the loop converts. That happens before the
+ * server knows the call, so its limits for tenants cannot bound this work.
+ * Bodies above the limit wait, and their clients take turns. A client is known
+ * by the hash of its user, or of its address if it has none.
+ */
+#include "base/address.h"
+#include "base/table.h"
+#include "internal.h"
+
+/* A client can repeat a metadata key. As in the API, only the first value
+ * counts. */
+static const char *gateway_conversion_find(const struct gateway_call *c,
+                                           const char *name)
+{
+    for (const char **it = c->metadata.list; it && *it; it += 2) {
+        if (strcmp(it[0], name) == 0) {
+            return it[1];
+        }
+    }
+    return "";
+}
+
+/* As in the API, the `token` entry takes precedence. Basic authentication sets
+ * that entry after the login. */
+static const char *gateway_conversion_token(const struct gateway_call *c)
+{
+    const char *token = gateway_conversion_find(c, "token");
+    return token[0] ? token : gateway_conversion_find(c, "authorization");
+}
+
+/* The user of the token; a proxy knows only the token. Empty: there is none. */
+static struct slice gateway_conversion_user(const struct gateway_call *c)
+{
+    const struct gateway_config *config = &c->gateway->config;
+    const char *token = gateway_conversion_token(c);
+    return config->user_of && token[0] ? config->user_of(config->ctx, token)
+                                       : slice_str(token);
+}
+
+uint64_t gateway_hash_caller(const struct gateway_call *c)
+{
+    struct slice user = gateway_conversion_user(c);
+    return table_hash(user.size ? user
+                                : slice_str(gateway_conversion_token(c)));
+}
+
+uint64_t gateway_hash_client(struct gateway_call *c)
+{
+    if (c->client == 0) {
+        const char *client = gateway_conversion_find(c, GRPC_CLIENT_KEY);
+        struct slice user = gateway_conversion_user(c);
+        c->client = table_hash(
+            user.size ? user : address_strip_port(slice_str(client)));
+    }
+    return c->client;
+}
+
+static void gateway_conversion_spend(struct gateway_conversion *t, size_t bytes)
+{
+    if (t->spent_bytes == 0) {
+        timer_start(t->timer, 0, 0);
+    }
+    t->spent_bytes += bytes;
+}
+
+/* A stream is counted message by message instead. */
+static void gateway_conversion_count_body(struct gateway_call *c)
+{
+    if (!gateway_takes_many(c)) {
+        gateway_conversion_spend(&c->gateway->conversion, c->body.size);
+    }
+}
+
+static void gateway_conversion_on_pass(void *ctx)
+{
+    struct gateway *g = ctx;
+    struct gateway_conversion *t = &g->conversion;
+    struct waiter *w;
+    t->spent_bytes = 0;
+    while (t->spent_bytes < ADMIT_PASS_JSON_BYTES &&
+           (w = fair_queue_take(&t->queue, loop_now_ms(g->config.loop)))) {
+        struct gateway_call *c = container_of(w, struct gateway_call, waiter);
+        fair_queue_end_turn(&t->queue);
+        gateway_conversion_count_body(c);
+        gateway_wait_end(c);
+        gateway_convert(c);
+    }
+}
+
+/* A new call with a short body never waits, nor does a stream's first tiny
+ * message in a pass, such as a lease renewal. */
+static bool gateway_conversion_is_free(struct gateway_call *c)
+{
+    return gateway_takes_many(c) && c->was_sent
+               ? c->body.size <= ADMIT_TINY_BYTES &&
+                     c->pass_ns != loop_pass_ns(c->gateway->config.loop)
+               : c->body.size <= ADMIT_STREAM_BYTES;
+}
+
+bool gateway_conversion_count(struct gateway_call *c, size_t bytes)
+{
+    struct gateway_conversion *t = &c->gateway->conversion;
+    if (bytes) {
+        c->pass_ns = loop_pass_ns(c->gateway->config.loop);
+        gateway_conversion_spend(
+            t, bytes > ADMIT_TINY_BYTES ? bytes : ADMIT_TINY_BYTES);
+    }
+    return t->spent_bytes < ADMIT_PASS_JSON_BYTES;
+}
+
+void gateway_conversion_wait(struct gateway_call *c)
+{
+    struct gateway_conversion *t = &c->gateway->conversion;
+    fair_queue_add(&t->queue, gateway_hash_client(c), &c->waiter,
+                   loop_now_ms(c->gateway->config.loop));
+    gateway_wait_begin(c);
+    timer_start(t->timer, 0, 0);
+    c->handler->hold(c->ctx, true);
+}
+
+bool gateway_conversion_is_full(struct gateway_call *c)
+{
+    return !c->was_sent && list_empty(&c->waiter.link) &&
+           !gateway_conversion_is_free(c) && !gateway_may_wait(c);
+}
+
+bool gateway_conversion_take(struct gateway_call *c)
+{
+    struct gateway_conversion *t = &c->gateway->conversion;
+    if (!list_empty(&c->waiter.link)) {
+        return false;
+    }
+    if (c->body.size == 0 || gateway_conversion_is_free(c)) {
+        return true;
+    }
+    if (!fair_queue_is_idle(&t->queue) ||
+        t->spent_bytes >= ADMIT_PASS_JSON_BYTES) {
+        gateway_conversion_wait(c);
+        return false;
+    }
+    gateway_conversion_count_body(c);
+    return true;
+}
+
+void gateway_conversion_leave(struct gateway_call *c)
+{
+    list_remove(&c->waiter.link);
+    gateway_wait_end(c);
+}
+
+void gateway_conversion_init(struct gateway *g)
+{
+    fair_queue_init(&g->conversion.queue, QUEUE_HTTP_REQUEST);
+    g->conversion.timer =
+        timer_new(g->config.loop, gateway_conversion_on_pass, g);
+}
