@@ -109,6 +109,7 @@ void api_reply(struct grpc_call *call, const ProtobufCMessage *message)
 int api_charge_begin(struct grpc_call *call, struct api_tenant *t)
 {
     grpc_call_charge(call)->account = t;
+    grpc_call_charge(call)->owner = t->link.hash;
     t->call_count++;
     bool is_unary = grpc_call_method(call)->kind == GRPC_UNARY;
     return api_charge(call, (is_unary ? UNARY_BYTES : STREAM_BYTES) +

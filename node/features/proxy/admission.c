@@ -54,6 +54,7 @@ static void proxy_admission_take(struct proxy *p, struct grpc_call *call)
 bool proxy_admission_intercept(void *ctx, struct grpc_call *call)
 {
     struct proxy *p = ctx;
+    grpc_call_charge(call)->owner = proxy_admission_client_of(call);
     if (!proxy_admission_is_for(call)) {
         return true;
     }
@@ -63,7 +64,7 @@ bool proxy_admission_intercept(void *ctx, struct grpc_call *call)
     }
     struct waiting_call *w = arena_zalloc(grpc_call_arena(call), sizeof *w);
     w->call = grpc_call_ref(call);
-    fair_queue_add(&p->waiting, proxy_admission_client_of(call), &w->waiter,
+    fair_queue_add(&p->waiting, grpc_call_charge(call)->owner, &w->waiter,
                    loop_now_ms(p->loop));
     grpc_call_hold(call);
     timer_start(p->retry, ADMIT_RETRY_MS, 0);

@@ -96,7 +96,8 @@ struct grpc_pages {
 
 /* The memory of a call, and whom the server's owner has charged for it. */
 struct grpc_charge {
-    void *account; /* NULL: nobody */
+    void *account;  /* NULL: nobody */
+    uint64_t owner; /* the tenant in fair queues and memory accounts */
     uint64_t bytes;
     uint64_t
         response_bytes; /* besides `bytes`; set only while memory is short */

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/admission/fair_queue.h"
 #include "base/table.h"
 #include "base/tally.h"
 #include "grpc/grpc.h"
@@ -201,13 +202,12 @@ struct grpc_server {
     /* The peers of `conns`, and of the connections of the server's fronts. */
     struct list peers;
     pthread_mutex_t peers_mutex;
-    struct h2_memory h2_memory; /* shared by all of `conns` */
-    struct list locals;         /* calls of this process, see local.c */
-    struct list ready_locals;   /* those with something to hand over */
-    struct list waiting_locals; /* see grpc_local_may_copy() */
+    struct h2_memory h2_memory;       /* shared by all of `conns` */
+    struct list locals;               /* calls of this process, see local.c */
+    struct list ready_locals;         /* those with something to hand over */
+    struct fair_queue waiting_locals; /* see grpc_local_may_copy() */
     size_t copied_bytes;
-    uint64_t copies_end_ms;  /* No copy of this pass begins later. */
-    const void *last_copier; /* the tenant that copied a message last */
+    uint64_t copies_end_ms; /* No copy of this pass begins later. */
     struct timer *local_timer;
     size_t head_bytes;   /* This is the sum over all calls. */
     size_t local_queued; /* the responses that local clients have not got */

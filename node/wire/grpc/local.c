@@ -16,9 +16,9 @@
 
 struct grpc_local {
     struct grpc_server *server;
-    struct list link;       /* in server->locals */
-    struct list ready_link; /* in server->ready_locals or waiting_locals if it
-                               has work */
+    struct list link; /* in server->locals */
+    /* In server->ready_locals or waiting_locals, if it has work. */
+    struct waiter waiter;
     struct grpc_client_call *client;
     struct grpc_call *call;
     const char *path;       /* in the call's arena */
@@ -47,8 +47,8 @@ void grpc_local_wake(struct grpc_local *l)
     if (list_empty(&s->ready_locals)) {
         timer_start(s->local_timer, 0, 0);
     }
-    if (list_empty(&l->ready_link)) {
-        list_append(&s->ready_locals, &l->ready_link);
+    if (list_empty(&l->waiter.link)) {
+        list_append(&s->ready_locals, &l->waiter.link);
     }
 }
 
@@ -65,7 +65,7 @@ void grpc_local_open(struct grpc_client_call *client, const char *path,
     l->call = c;
     l->path = arena_strdup(&c->arena, path);
     l->last = &l->first;
-    list_init(&l->ready_link);
+    list_init(&l->waiter.link);
     list_append(&s->locals, &l->link);
     client->local = c->local = l;
     client->is_open = true;
@@ -141,7 +141,7 @@ static void grpc_local_close(struct grpc_local *l)
     l->output.bytes = l->output.shared = 0;
     grpc_local_report(l);
     list_remove(&l->link);
-    list_remove(&l->ready_link);
+    list_remove(&l->waiter.link);
     c->local = NULL;
     grpc_call_unref(c);
     l->client->local = NULL;
@@ -234,8 +234,9 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
 
 static bool grpc_local_wait(struct grpc_local *l)
 {
-    list_remove(&l->ready_link);
-    list_append(&l->server->waiting_locals, &l->ready_link);
+    list_remove(&l->waiter.link);
+    fair_queue_add(&l->server->waiting_locals, l->call->charge.owner,
+                   &l->waiter, loop_now_ms(l->server->loop));
     return false;
 }
 
@@ -248,15 +249,9 @@ static bool grpc_local_wait(struct grpc_local *l)
 static bool grpc_local_may_copy(struct grpc_local *l,
                                 const struct h2_chunk *chunk, bool is_first)
 {
-    enum {
-        SMALL_BYTES = 1 << 10,
-        MESSAGE_BYTES = 1 << 10, /* A message counts as its size plus this. */
-        PASS_BYTES = 8 << 20,
-        PASS_MS = 50,
-    };
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
-    bool is_small = bytes <= SMALL_BYTES;
+    bool is_small = bytes <= ADMIT_TINY_BYTES;
     if (grpc_local_awaits_memory(l, chunk)) {
         return grpc_local_wait(l);
     }
@@ -266,12 +261,11 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     /* Time is limited too, because some bytes are much slower to convert. */
     uint64_t now_ms = clock_rough_ms();
     if (s->copied_bytes == 0) {
-        s->copies_end_ms = now_ms + PASS_MS;
+        s->copies_end_ms = now_ms + ADMIT_PASS_MS;
     }
-    if (s->copied_bytes < PASS_BYTES && now_ms < s->copies_end_ms &&
+    if (s->copied_bytes < ADMIT_LARGE_BYTES && now_ms < s->copies_end_ms &&
         (is_small || grpc_local_find_memory(l->call, bytes))) {
-        s->copied_bytes += bytes + MESSAGE_BYTES;
-        s->last_copier = l->call->charge.account;
+        s->copied_bytes += bytes + ADMIT_TINY_BYTES;
         return true;
     }
     return grpc_local_wait(l);
@@ -310,12 +304,6 @@ static void grpc_local_pass_responses(struct grpc_local *l)
     }
 }
 
-static const void *grpc_local_owner_of(struct list *link)
-{
-    return container_of(link, struct grpc_local, ready_link)
-        ->call->charge.account;
-}
-
 static void grpc_local_run(struct grpc_local *l)
 {
     if (l->client->channel) {
@@ -336,16 +324,22 @@ void grpc_local_on_timer(void *server)
     struct grpc_server *s = server;
     struct list now;
     list_init(&now);
-    list_turn_all(&s->waiting_locals, s->last_copier, grpc_local_owner_of);
-    list_move_all(&now, &s->waiting_locals);
+    /* Each pass begins with another tenant. */
+    while (fair_queue_peek(&s->waiting_locals)) {
+        fair_queue_end_turn(&s->waiting_locals);
+        struct waiter *w =
+            fair_queue_take(&s->waiting_locals, loop_now_ms(s->loop));
+        list_append(&now, &w->link);
+    }
     list_move_all(&now, &s->ready_locals);
     s->copied_bytes = 0;
     while (!list_empty(&now)) {
         struct list *it = now.next;
         list_remove(it);
-        grpc_local_run(container_of(it, struct grpc_local, ready_link));
+        grpc_local_run(container_of(it, struct grpc_local, waiter.link));
     }
-    if (list_empty(&s->ready_locals) && list_empty(&s->waiting_locals)) {
+    if (list_empty(&s->ready_locals) &&
+        fair_queue_is_idle(&s->waiting_locals)) {
         timer_stop(s->local_timer);
     } else if (list_empty(&s->ready_locals)) {
         timer_start(s->local_timer, s->copied_bytes ? 0 : ADMIT_RETRY_MS, 0);

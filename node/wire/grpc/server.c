@@ -260,7 +260,7 @@ struct grpc_server *grpc_server_new(struct loop *l,
     pthread_mutex_init(&s->peers_mutex, NULL);
     list_init(&s->locals);
     list_init(&s->ready_locals);
-    list_init(&s->waiting_locals);
+    fair_queue_init(&s->waiting_locals, QUEUE_HTTP_RESPONSE);
     list_init(&s->partials);
     list_init(&s->uploads.waiting);
     list_init(&s->uploads.reserved);
@@ -397,6 +397,7 @@ void grpc_server_release_if_unused(struct grpc_server *s)
     struct grpc_front *f = s->front;
     pthread_mutex_destroy(&s->peers_mutex);
     tally_release(&s->buffered);
+    fair_queue_release(&s->waiting_locals);
     free(s->slots);
     free(s->method_stats);
     free(s);
