@@ -92,21 +92,4 @@ static inline void list_turn(struct list *head, const void *last,
     }
 }
 
-/* As list_turn(), but moves all items of the next owner, in their order. */
-static inline void list_turn_all(struct list *head, const void *last,
-                                 const void *(*owner_of)(struct list *item))
-{
-    struct list others;
-    list_init(&others);
-    list_turn(head, last, owner_of);
-    list_each(it, next, head)
-    {
-        if (owner_of(it) != owner_of(head->next)) {
-            list_remove(it);
-            list_append(&others, it);
-        }
-    }
-    list_move_all(head, &others);
-}
-
 #endif

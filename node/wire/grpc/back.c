@@ -83,7 +83,7 @@ void grpc_call_hand_over(struct grpc_call *c,
     struct relay_answer *a = grpc_back_answer_of(c);
     a->work = work;
     a->work_ctx = ctx;
-    a->owner = c->charge.account;
+    a->owner = c->charge.owner;
     c->resume = given_back;
 }
 

@@ -332,9 +332,9 @@ int grpc_front_start(struct grpc_front *f, struct grpc_server *owner,
     f->server->front = f;
     f->server->partial_bytes_max /= count;
     f->waker = waker_new(f->loop, grpc_front_on_answers, f);
-    f->later = timer_new(f->loop, grpc_jobs_on_later, f);
-    list_init(&f->jobs);
-    list_init(&f->new_jobs);
+    f->jobs_timer = timer_new(f->loop, grpc_jobs_on_timer, f);
+    fair_queue_init(&f->jobs, QUEUE_SLICE);
+    fair_queue_init(&f->new_jobs, QUEUE_READ);
     mailbox_init(&f->answers, grpc_front_wake, f);
     f->hook.run = grpc_front_post;
     loop_add_hook(f->loop, &f->hook);

@@ -8,23 +8,12 @@
 #include "base/clock.h"
 #include "grpc/relay.h"
 
-enum {
-    WORK_SLICES_IN_ROW = 8, /* slices before the next job runs */
-    /* Jobs that take turns. All others have run one slice at most, because an
-     * unfinished response holds memory. */
-    WORK_OPEN_MAX = 8,
-    /* First slices in a row may take this long. */
-    BURST_MS = 10,
-};
-
 struct job {
-    struct list link;
+    struct waiter waiter;
     struct grpc_call *call;
     bool (*run)(struct grpc_call *c, void *ctx);
     void *ctx;
-    const void *owner;
     uint64_t queued_ms;
-    uint32_t slice_count;
     bool is_offloaded;
     size_t queued; /* bytes added to an offloaded stream */
 };
@@ -53,9 +42,26 @@ static bool grpc_job_begin(struct job *w)
            grpc_job_run(w);
 }
 
+static void grpc_job_free(struct job *w)
+{
+
+    grpc_call_unref(w->call);
+    free(w);
+}
+
+static bool grpc_job_continue(struct waiter *waiter)
+{
+    struct job *w = container_of(waiter, struct job, waiter);
+    bool has_ended = grpc_job_run(w);
+    if (has_ended) {
+        grpc_job_free(w);
+    }
+    return has_ended;
+}
+
 void grpc_jobs_begin_burst(struct grpc_front *f)
 {
-    f->burst_end_ms = clock_rough_ms() + BURST_MS;
+    f->burst_end_ms = clock_rough_ms() + ADMIT_TURN_MS;
 }
 
 void grpc_jobs_start(const struct relay_answer *a)
@@ -64,72 +70,41 @@ void grpc_jobs_start(const struct relay_answer *a)
     struct job first = {.call = a->call,
                         .run = a->work,
                         .ctx = a->work_ctx,
-                        .owner = a->owner,
+                        .waiter.run = grpc_job_continue,
                         .queued_ms = clock_rough_ms(),
                         .is_offloaded = a->is_offloaded};
     bool has_time =
-        list_empty(&f->new_jobs) && first.queued_ms < f->burst_end_ms;
+        fair_queue_is_idle(&f->new_jobs) && first.queued_ms < f->burst_end_ms;
     if (has_time && grpc_job_begin(&first)) {
         return; /* the usual case */
     }
     struct job *w = mem_dup(&first, sizeof first);
     grpc_call_ref(w->call);
-    list_init(&w->link);
-    list_append(has_time ? &f->jobs : &f->new_jobs, &w->link);
-    timer_start(f->later, 0, 0);
+    fair_queue_add(has_time ? &f->jobs : &f->new_jobs, a->owner, &w->waiter,
+                   w->queued_ms);
+    timer_start(f->jobs_timer, 0, 0);
 }
 
-static void grpc_job_free(struct job *w)
-{
-    list_remove(&w->link);
-    grpc_call_unref(w->call);
-    free(w);
-}
-
-static const void *grpc_job_owner_of(struct list *link)
-{
-    return container_of(link, struct job, link)->owner;
-}
-
-/* Runs a burst of the first slices that had to wait. Tenants take turns. */
+/* Runs a burst of the first slices that had to wait. */
 static void grpc_jobs_begin_new(struct grpc_front *f)
 {
-    const struct memory_budget *u = f->server->config.budget;
+    const struct memory_budget *budget = f->server->config.budget;
+    struct waiter *next;
+    uint64_t now_ms;
     grpc_jobs_begin_burst(f);
-    for (uint64_t now_ms = clock_rough_ms();
-         !list_empty(&f->new_jobs) && now_ms < f->burst_end_ms;
-         now_ms = clock_rough_ms()) {
-        struct job *w = container_of(f->new_jobs.next, struct job, link);
-        const void *owner = w->owner;
-        if (!memory_view_has_expired(u, now_ms - w->queued_ms) &&
+    while ((now_ms = clock_rough_ms()) < f->burst_end_ms &&
+           (next = fair_queue_take(&f->new_jobs, now_ms))) {
+        struct job *w = container_of(next, struct job, waiter);
+        if (!memory_view_has_expired(budget, now_ms - w->queued_ms) &&
             grpc_job_begin(w)) {
             grpc_job_free(w);
         } else {
-            list_remove(&w->link);
-            list_append(&f->jobs, &w->link);
+            fair_queue_add(&f->jobs, next->owner, next, now_ms);
         }
         /* A turn lasts until the clock ticks, so it has many short slices. */
         if (clock_rough_ms() != now_ms) {
-            list_turn_all(&f->new_jobs, owner, grpc_job_owner_of);
+            fair_queue_end_turn(&f->new_jobs);
         }
-    }
-}
-
-/* Runs a slice of the first job. Short of memory, it stays first, so that only
- * one response grows. */
-static void grpc_jobs_run_first(struct grpc_front *f)
-{
-    struct job *w = container_of(f->jobs.next, struct job, link);
-    const void *owner = w->owner;
-    if (grpc_job_run(w)) {
-        grpc_job_free(w);
-        list_turn(&f->jobs, owner, grpc_job_owner_of);
-    } else if (++w->slice_count >= WORK_SLICES_IN_ROW &&
-               memory_admits_read(f->server->config.budget)) {
-        w->slice_count = 0;
-        list_remove(&w->link);
-        list_insert(&f->jobs, WORK_OPEN_MAX - 1, &w->link);
-        list_turn(&f->jobs, owner, grpc_job_owner_of);
     }
 }
 
@@ -138,10 +113,22 @@ enum grpc_yield grpc_call_must_yield(const struct grpc_call *c)
     return c->must_yield;
 }
 
-static void grpc_job_yield(struct job *w, enum grpc_yield yield)
+/* Only the server's thread grants allowances, so it gets back the jobs that
+ * would have to wait for memory here. */
+static bool grpc_job_give_back(void *first_owner, struct waiter *waiter)
 {
+    struct job *w = container_of(waiter, struct job, waiter);
     struct grpc_call *c = w->call;
-    c->must_yield = (uint8_t)yield;
+    const struct memory_budget *budget = c->server->config.budget;
+    if (memory_view_has_expired(budget, clock_rough_ms() - w->queued_ms)) {
+        c->must_yield = GRPC_MUST_RETURN;
+    } else if (waiter->owner == *(uint64_t *)first_owner
+                   ? unread_has_room(budget)
+                   : memory_admits_read(budget)) {
+        return false;
+    } else {
+        c->must_yield = GRPC_MAY_RETURN;
+    }
     bool has_ended = grpc_job_run(w);
     c->must_yield = GRPC_RUN;
     if (has_ended && !w->is_offloaded && grpc_call_alive(c)) {
@@ -151,55 +138,39 @@ static void grpc_job_yield(struct job *w, enum grpc_yield yield)
     if (has_ended) {
         grpc_job_free(w);
     }
+    return has_ended;
 }
 
-/* Only the server's thread knows the tenants, which keep some room while memory
- * is short. So it gets back the jobs that would have to wait here: all of them
- * if there is no room, or those of other tenants if only the first may grow. */
-static void grpc_jobs_give_back(struct grpc_front *f, bool has_room)
-{
-    const struct memory_budget *u = f->server->config.budget;
-    const void *first = grpc_job_owner_of(f->jobs.next);
-    bool is_short = !memory_admits_read(u);
-    if (!is_short && !memory_views_expire(u)) {
-        return;
-    }
-    uint64_t now_ms = clock_rough_ms();
-    list_each(it, next, &f->jobs)
-    {
-        struct job *w = container_of(it, struct job, link);
-        if (memory_view_has_expired(u, now_ms - w->queued_ms)) {
-            grpc_job_yield(w, GRPC_MUST_RETURN);
-        } else if (!has_room || (is_short && w->owner != first)) {
-            grpc_job_yield(w, GRPC_MAY_RETURN);
-        }
-    }
-}
-
-void grpc_jobs_on_later(void *ctx)
+void grpc_jobs_on_timer(void *ctx)
 {
     struct grpc_front *f = ctx;
+    struct memory_budget *budget = f->server->config.budget;
     grpc_jobs_begin_new(f);
-    bool has_room = unread_has_room(f->server->config.budget);
-    if (!has_room) {
-        memory_note_wait(f->server->config.budget);
-    } else if (!list_empty(&f->jobs)) {
-        grpc_jobs_run_first(f);
+    bool may_grow = unread_has_room(budget);
+    if (may_grow) {
+        fair_queue_run_slice(&f->jobs, !memory_admits_read(budget),
+                             clock_rough_ms());
+    } else {
+        memory_note_wait(budget);
     }
-    if (!list_empty(&f->jobs)) {
-        grpc_jobs_give_back(f, has_room);
+    const struct waiter *first = fair_queue_peek(&f->jobs);
+    if (first && (!memory_admits_read(budget) || memory_views_expire(budget))) {
+        uint64_t first_owner = first->owner;
+        fair_queue_filter(&f->jobs, grpc_job_give_back, &first_owner);
     }
-    if (!list_empty(&f->new_jobs)) {
-        timer_start(f->later, 0, 0);
-    } else if (!list_empty(&f->jobs)) {
-        timer_start(f->later, has_room ? 0 : ADMIT_RETRY_MS, 0);
+    if (fair_queue_peek(&f->new_jobs)) {
+        timer_start(f->jobs_timer, 0, 0);
+    } else if (fair_queue_peek(&f->jobs)) {
+        timer_start(f->jobs_timer, may_grow ? 0 : ADMIT_RETRY_MS, 0);
     }
 }
 
 void grpc_jobs_end(struct grpc_front *f)
 {
-    list_move_all(&f->jobs, &f->new_jobs);
-    while (!list_empty(&f->jobs)) {
-        grpc_jobs_run_first(f);
+    while (fair_queue_peek(&f->jobs) || fair_queue_peek(&f->new_jobs)) {
+        fair_queue_run_slice(&f->jobs, true, clock_rough_ms());
+        fair_queue_run_slice(&f->new_jobs, true, clock_rough_ms());
     }
+    fair_queue_release(&f->jobs);
+    fair_queue_release(&f->new_jobs);
 }

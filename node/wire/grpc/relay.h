@@ -62,7 +62,7 @@ struct relay_answer {
     /* Work of grpc_call_hand_over() or grpc_call_offload(); NULL: none. */
     bool (*work)(struct grpc_call *c, void *ctx);
     void *work_ctx;
-    const void *owner; /* grpc_charge.account, only to be compared */
+    uint64_t owner; /* see grpc_charge */
     uint8_t code;
     enum relay_flow flow;
     bool is_offloaded; /* by grpc_call_offload(): send RELAY_RETURNED */
@@ -111,12 +111,12 @@ struct grpc_front {
     struct pass_hook hook;
     struct waker *waker;
     struct mailbox answers;
-    struct relay_batch *out; /* requests of this pass; NULL: none */
-    struct list new_jobs;    /* jobs that wait for their first slice */
-    uint64_t burst_end_ms;   /* until then, first slices need not wait */
-    struct list jobs;        /* from grpc_call_hand_over(); first runs */
+    struct relay_batch *out;    /* requests of this pass; NULL: none */
+    struct fair_queue new_jobs; /* jobs that wait for their first slice */
+    uint64_t burst_end_ms;      /* until then, first slices need not wait */
+    struct fair_queue jobs;     /* from grpc_call_hand_over()  */
     /* Runs the next slice of `jobs` after the sockets. */
-    struct timer *later;
+    struct timer *jobs_timer;
     uint32_t closed_count;
     bool is_drained;
     bool has_state_changed; /* `closed_count` or `is_drained` has changed */
@@ -175,7 +175,7 @@ void grpc_front_return_call(struct grpc_call *c, size_t queued);
 /* Precedes a series of grpc_jobs_start(), which share a limited time. */
 void grpc_jobs_begin_burst(struct grpc_front *f);
 void grpc_jobs_start(const struct relay_answer *a);
-void grpc_jobs_on_later(void *front);
+void grpc_jobs_on_timer(void *front);
 /* Completes all jobs of the front, whose calls are not alive any more. */
 void grpc_jobs_end(struct grpc_front *f);
 

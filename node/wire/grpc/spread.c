@@ -130,7 +130,7 @@ static void grpc_spread_close_front(struct grpc_relay *r, struct grpc_front *f)
     grpc_server_free(f->server);
     grpc_spread_run_remaining(r, f);
     waker_free(f->waker);
-    timer_free(f->later);
+    timer_free(f->jobs_timer);
     mailbox_release(&f->answers);
     loop_free(f->loop);
     f->loop = NULL;

@@ -21,9 +21,8 @@ static void hand_over(struct grpc_call *c, struct slice m)
 {
     enum grpc_yield *least = arena_alloc(grpc_call_arena(c), sizeof *least);
     *least = m.data[1];
-    grpc_call_charge(c)->account = &tenants[m.data[0]];
+    grpc_call_charge(c)->owner = m.data[0];
     grpc_call_hand_over(c, endless_work, given_back, least);
-    grpc_call_charge(c)->account = NULL;
 }
 
 static void start_job(struct fixture *f, struct exchange *x, uint8_t tenant,
@@ -140,9 +139,8 @@ static void hand_over_slow_work(struct grpc_call *c, struct slice m)
     calls[count++] = c;
     for (int i = 0; count == BURST + OTHERS && i < count; i++) {
         char *tenant = &tenants[i >= BURST];
-        grpc_call_charge(calls[i])->account = tenant;
+        grpc_call_charge(calls[i])->owner = i >= BURST;
         grpc_call_hand_over(calls[i], slow_work, given_back, tenant);
-        grpc_call_charge(calls[i])->account = NULL;
     }
 }
 
