@@ -237,15 +237,14 @@ static void loop_give_turn(void *ctx)
 {
     struct list *turns = ctx;
     if (!list_empty(turns)) {
-        struct loop_turn *t = container_of(turns->next, struct loop_turn, link);
+        struct waiter *t = container_of(turns->next, struct waiter, link);
         list_remove(&t->link);
-        t->take(t);
+        t->run(t);
     }
 }
 
 REPLACES(loop_await_turn);
-void __wrap_loop_await_turn(struct loop *l, struct loop_turn *t,
-                            uint64_t client)
+void __wrap_loop_await_turn(struct loop *l, struct waiter *t, uint64_t client)
 {
     list_append(&l->process->turns, &t->link);
     life_after(0, l->process, loop_give_turn, &l->process->turns);

@@ -52,7 +52,7 @@ struct admin_exchange {
     int64_t credit_bytes; /* The body may continue while this is positive. */
     /* While `turn` is in line, the connection is suspended, but `is_suspended`
      * is false, so that no response resumes it. */
-    struct loop_turn turn;
+    struct waiter turn;
     char target[]; /* as received */
 };
 
@@ -209,12 +209,13 @@ static void exchange_add_credit(struct admin_exchange *x)
     loop_count_request(x->port->admin->config.loop, TURN_BYTES);
 }
 
-static void exchange_take_turn(struct loop_turn *t)
+static bool exchange_take_turn(struct waiter *t)
 {
     struct admin_exchange *x = container_of(t, struct admin_exchange, turn);
     exchange_add_credit(x);
     MHD_resume_connection(x->conn);
     admin_daemon_wake(x->socket->daemon);
+    return true;
 }
 
 static uint64_t exchange_client(const struct admin_exchange *x)
@@ -267,7 +268,7 @@ void *admin_on_target(void *cls, const char *target,
         MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT)
             ->socket_context;
     x->credit_bytes = FREE_BYTES;
-    x->turn.take = exchange_take_turn;
+    x->turn.run = exchange_take_turn;
     list_init(&x->turn.link);
     strcpy(x->target, target);
     buf_init(&x->out, SIZE_MAX);

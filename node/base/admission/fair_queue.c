@@ -24,7 +24,6 @@ void fair_queue_release(struct fair_queue *q)
         list_remove(&w->link);
     }
     assert(q->by_owner.count == 0);
-    table_release(&q->by_owner);
 }
 
 static struct list *fair_queue_lookup(const struct fair_queue *q,
@@ -79,6 +78,9 @@ void fair_queue_end_turn(struct fair_queue *q)
     if (list_empty(&o->waiters)) {
         table_remove(&q->by_owner, &o->by_owner);
         free(o);
+        if (q->by_owner.count == 0) {
+            table_release(&q->by_owner);
+        }
     } else {
         list_append(&q->owners, &o->link);
     }

@@ -62,7 +62,8 @@ struct fair_queue {
 };
 
 void fair_queue_init(struct fair_queue *q, enum queue_kind kind);
-/* Cancels the remaining waiters. */
+/* Cancels the remaining waiters. A queue that was found empty holds no memory.
+ */
 void fair_queue_release(struct fair_queue *q);
 
 /* After cancellations, this may be false until the queue is served again. */

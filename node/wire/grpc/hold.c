@@ -9,7 +9,7 @@
  * so a pass delivers at most 8,192 messages. */
 enum { MESSAGE_BYTES = 4 << 10 };
 
-static void grpc_hold_take_turn(struct loop_turn *t);
+static bool grpc_hold_take_turn(struct waiter *t);
 
 /* Stops or resumes the flow of a stream's messages at its source. */
 static void grpc_hold_pause(struct grpc_call *c, bool paused)
@@ -47,7 +47,7 @@ static void grpc_hold_enqueue(struct grpc_call *c)
 {
     if (!c->is_queued) {
         c->is_queued = true;
-        c->turn.take = grpc_hold_take_turn;
+        c->turn.run = grpc_hold_take_turn;
         loop_await_turn(c->server->loop, &c->turn, grpc_buffered_client_of(c));
     }
 }
@@ -105,12 +105,12 @@ static void grpc_hold_deliver_one(struct grpc_call *c)
     }
 }
 
-static void grpc_hold_take_turn(struct loop_turn *t)
+static bool grpc_hold_take_turn(struct waiter *t)
 {
     struct grpc_call *c = container_of(t, struct grpc_call, turn);
     c->is_queued = false;
     if (c->is_finished || c->is_held) {
-        return;
+        return true;
     }
     grpc_call_ref(c);
     grpc_hold_deliver_one(c);
@@ -120,4 +120,5 @@ static void grpc_hold_take_turn(struct loop_turn *t)
         grpc_front_check(c->server->front);
     }
     grpc_call_unref(c);
+    return true;
 }

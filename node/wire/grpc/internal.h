@@ -126,7 +126,7 @@ struct grpc_call {
     bool is_half_closed; /* half-closed while the stream was paused */
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
-    struct loop_turn turn;
+    struct waiter turn;
     struct tally_part buffered; /* This is in bytes; see buffered.c. */
     /* Other calls: the message received while held. */
     struct slice held_message;

@@ -171,6 +171,4 @@ void grpc_jobs_end(struct grpc_front *f)
         fair_queue_run_slice(&f->jobs, true, clock_rough_ms());
         fair_queue_run_slice(&f->new_jobs, true, clock_rough_ms());
     }
-    fair_queue_release(&f->jobs);
-    fair_queue_release(&f->new_jobs);
 }

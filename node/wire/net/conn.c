@@ -245,7 +245,7 @@ static void conn_deliver(struct conn *c, size_t size, uint64_t began_ms)
 {
     struct slice data = slice_of(c->loop->read_buf, size);
     if (c->handler->has_requests) {
-        net_line_deliver(c, data, began_ms);
+        net_input_deliver(c, data, began_ms);
     } else {
         c->handler->on_data(c->ctx, data);
     }
@@ -313,7 +313,7 @@ static void net_conn_read_rest(struct conn *c)
     conn_want_flush(c);
 }
 
-void net_conn_take_turn(struct loop_turn *t)
+bool net_conn_take_turn(struct waiter *t)
 {
     struct conn *c = container_of(t, struct conn, turn);
     conn_update_events(c);
@@ -321,6 +321,7 @@ void net_conn_take_turn(struct loop_turn *t)
         c->handler->has_requests) {
         conn_read(c);
     }
+    return true;
 }
 
 /* ---- writing ---- */
@@ -446,7 +447,7 @@ static void on_poll(uv_poll_t *h, int status, int events)
     }
     if (c->state == CONN_OPEN && c->handler->on_readable) {
         conn_call_on_readable(c);
-    } else if (net_line_join(c)) {
+    } else if (net_input_join(c)) {
         conn_update_events(c);
     } else {
         conn_read(c);

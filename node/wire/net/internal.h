@@ -5,7 +5,6 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "base/rota.h"
 #include "net/net.h"
 
 enum {
@@ -38,10 +37,10 @@ struct loop {
     bool is_crowded;      /* see NET_READ_CROWDED */
     /* The sum that loop_count_request() has counted in this pass. */
     size_t read_bytes;
-    bool holds_requests;  /* see loop_hold_requests() */
-    uint64_t read_ms;     /* spent on reading requests in this pass */
-    struct rota lines;    /* see line.c */
-    size_t flushed_bytes; /* output in this pass */
+    bool holds_requests;     /* see loop_hold_requests() */
+    uint64_t read_ms;        /* spent on reading requests in this pass */
+    struct fair_queue input; /* see input_queue.c */
+    size_t flushed_bytes;    /* output in this pass */
     /* The unsent output that all connections and joins keep. */
     size_t backlog_bytes;
     uint64_t accepts_slowly_until_ms; /* The clock is clock_rough_ms(). */
@@ -173,7 +172,7 @@ struct conn {
     struct list dirty_link;
     struct list closed_link;
     struct list leave_link;
-    struct loop_turn turn;
+    struct waiter turn;
     uint64_t client; /* see conn_set_client() */
     /* The last read added this much to loop.read_bytes. */
     size_t last_read_bytes;
@@ -201,14 +200,14 @@ bool net_conn_pass(struct loop *l);
 /* Returns the number of bytes that wait in the socket. */
 int net_conn_received_bytes(const struct conn *c);
 /* Reads from a connection that has left its line. */
-void net_conn_take_turn(struct loop_turn *t);
+bool net_conn_take_turn(struct waiter *t);
 /* False: the connection need not wait, and may be read now. */
-bool net_line_join(struct conn *c);
+bool net_input_join(struct conn *c);
 /* Passes requests to the handler, and counts what they cost. `began_ms` is
  * clock_rough_ms() before they were read, so that decrypting counts too. */
-void net_line_deliver(struct conn *c, struct slice data, uint64_t began_ms);
+void net_input_deliver(struct conn *c, struct slice data, uint64_t began_ms);
 /* Reads from the connections in line, until the pass has read enough. */
-void net_line_serve(struct loop *l);
+void net_input_serve(struct loop *l);
 void net_conn_reap(struct loop *l);
 void net_conn_free_all(struct loop *l);
 

@@ -103,7 +103,7 @@ static bool net_loop_run_pass(struct loop *l)
 
 static void net_loop_on_check(uv_check_t *h)
 {
-    net_line_serve(h->data);
+    net_input_serve(h->data);
     net_wakers_run(h->data);
     net_loop_run_immediate_timers(h->data);
     net_loop_run_pass(h->data);
@@ -116,7 +116,7 @@ static void net_loop_on_prepare(uv_prepare_t *h)
     struct loop *l = h->data;
     bool again = net_loop_run_pass(l);
     l->is_crowded = !list_empty(&l->dirty) || !list_empty(&l->soon) ||
-                    (!rota_is_idle(&l->lines) && !l->holds_requests);
+                    (!fair_queue_is_idle(&l->input) && !l->holds_requests);
     l->read_bytes = l->flushed_bytes = 0;
     l->read_ms = 0;
     again |= l->is_crowded || !list_empty(&l->closed);
@@ -149,7 +149,7 @@ int loop_new(struct loop **ret_loop)
     list_init(&l->soon);
     list_init(&l->conns);
     list_init(&l->dirty);
-    rota_init(&l->lines);
+    fair_queue_init(&l->input, QUEUE_INPUT);
     list_init(&l->closed);
     list_init(&l->leaving);
     list_init(&l->handshakes);
@@ -184,7 +184,7 @@ void loop_free(struct loop *l)
     net_calls_free(l->calls);
     net_handshakes_cancel(l);
     net_conn_free_all(l);
-    rota_release(&l->lines);
+    fair_queue_release(&l->input);
     net_bulk_free(l->bulk);
     net_bulk_free(l->heavy);
     net_lookups_free(l->lookups);

@@ -20,6 +20,7 @@
 #include <sys/socket.h>
 #include <uv.h>
 
+#include "base/admission/fair_queue.h"
 #include "base/admission/memory.h"
 #include "base/buf.h"
 #include "base/list.h"
@@ -162,16 +163,10 @@ bool loop_holds_requests(const struct loop *l);
 /* Returns false if this pass has read enough, or if any request waits in line.
  */
 bool loop_has_room(const struct loop *l);
-/* A source of requests waits for its client's turn with this struct, and can
- * leave the line early with list_remove(). */
-struct loop_turn {
-    struct list link;
-    void (*take)(struct loop_turn *t);
-};
-/* Lines up requests that do not come straight from a connection of this loop.
- * They share the limits of a pass with those that do, so `take` must admit few
+/* Queues requests that do not come straight from a connection of this loop.
+ * They share the limits of a pass with those that do, so `run` must admit few
  * of them and call loop_count_request(). */
-void loop_await_turn(struct loop *l, struct loop_turn *t, uint64_t client);
+void loop_await_turn(struct loop *l, struct waiter *t, uint64_t client);
 /* From now on, reads as few requests at a time as a busy loop does. */
 void conn_read_little(struct conn *c);
 /* While not all requests can be read, clients take turns. `client` is only

@@ -92,7 +92,7 @@ void loop_count_request(struct loop *l, size_t bytes)
 }
 
 /* No target pauses a stream. */
-void loop_await_turn(struct loop *l, struct loop_turn *t, uint64_t client)
+void loop_await_turn(struct loop *l, struct waiter *t, uint64_t client)
 {
     abort();
 }
