@@ -1,32 +1,24 @@
 /*
- * Passes requests that use the store or the log to fair.c, and holds those that
- * have to wait. A held call keeps its stream open, so a client with a bounded
- * number of calls sends no more; a held stream of watches is stopped by flow
- * control. Renewals of leases, health checks, Status, logins and all calls of
- * root are never held. While no limit is set, no request is held, because a
+ * Passes requests that use the store or the log to shares.c, and holds those
+ * that have to wait. A held call keeps its stream open, so a client with a
+ * bounded number of calls sends no more; a held stream of watches is stopped by
+ * flow control. Renewals of leases, health checks, Status, logins and all calls
+ * of root are never held. While no limit is set, no request is held, because a
  * client's small lists would wait behind its large ones.
  */
 #include <stdlib.h>
 
 #include "base/metric.h"
 #include "base/table.h"
-#include "fair.h"
 #include "features/feature.h"
+#include "shares.h"
 
 enum {
-    DISPATCH_MS = 1,
-    SWEEP_MS = 10000,
-    /* A tenant counts as delayed this long after one of its requests has
-     * waited. */
-    DELAYED_MS = 10000,
-    /* Ranges that do no work for this long are waiting for memory or for their
-       clients. */
-    RANGES_IDLE_MS = 50,
-    LANE_NONE = FAIR_LANES,             /* the call is never held */
-    LANE_BY_RANGE_END = FAIR_LANES + 1, /* The request selects the lane. */
-    /* This is FAIR_RANGE for a call that mostly waits for its client or for
+    LANE_NONE = SHARES_LANES,             /* the call is never held */
+    LANE_BY_RANGE_END = SHARES_LANES + 1, /* The request selects the lane. */
+    /* This is SHARES_RANGE for a call that mostly waits for its client or for
        other members, and therefore does not count as an open range. */
-    LANE_WAITING_RANGE = FAIR_LANES + 2,
+    LANE_WAITING_RANGE = SHARES_LANES + 2,
 };
 
 static const struct {
@@ -35,24 +27,24 @@ static const struct {
 } lanes[] = {
     {"KV/RangeStream", LANE_WAITING_RANGE},
     {"KV/Range", LANE_BY_RANGE_END},
-    {"KV/", FAIR_WRITE},
-    {"Watch/", FAIR_WATCH},
-    {"Lease/LeaseGrant", FAIR_WRITE},
-    {"Lease/LeaseRevoke", FAIR_WRITE},
-    {"Lease/LeaseTimeToLive", FAIR_READ},
-    {"Lease/LeaseLeases", FAIR_RANGE},
-    {"Lock/", FAIR_WRITE},
-    {"Election/", FAIR_WRITE},
-    {"Keys/", FAIR_RANGE},
+    {"KV/", SHARES_WRITE},
+    {"Watch/", SHARES_WATCH},
+    {"Lease/LeaseGrant", SHARES_WRITE},
+    {"Lease/LeaseRevoke", SHARES_WRITE},
+    {"Lease/LeaseTimeToLive", SHARES_READ},
+    {"Lease/LeaseLeases", SHARES_RANGE},
+    {"Lock/", SHARES_WRITE},
+    {"Election/", SHARES_WRITE},
+    {"Keys/", SHARES_RANGE},
     {"Times/", LANE_WAITING_RANGE},
-    {"Limits/List", FAIR_READ},
+    {"Limits/List", SHARES_READ},
     {"Auth/Authenticate", LANE_NONE},
-    {"Auth/", FAIR_WRITE}, /* even reads go through the log */
+    {"Auth/", SHARES_WRITE}, /* even reads go through the log */
     {"", LANE_NONE},
 };
 
 struct sharing_client {
-    struct fair_client fair;
+    struct shares_client fair;
     struct api_tenant_name tenant;
     struct table_link link;
     struct list in_all;
@@ -65,7 +57,7 @@ struct sharing_client {
 struct sharing {
     struct node *node;
     const struct limits *limits; /* NULL: not started */
-    struct fair fair;
+    struct shares fair;
     struct timer *dispatch;
     struct table by_name;
     struct list clients;
@@ -77,7 +69,7 @@ struct sharing {
 
 /* Attached to a call that waits, or that reads a range. */
 struct sharing_call {
-    struct fair_waiter waiter;
+    struct shares_waiter waiter;
     struct grpc_call *call;
     uint64_t refuse_ms; /* when the call is rejected; 0: a stream waits */
     struct list in_open_ranges;
@@ -117,8 +109,8 @@ static void sharing_set_share(const struct sharing *s, struct sharing_client *c)
         c->tenant.is_user && auth_check_admin(node_auth(s->node), &who) == 0;
 }
 
-static struct fair_client *sharing_client_of(struct sharing *s,
-                                             const struct grpc_call *call)
+static struct shares_client *sharing_client_of(struct sharing *s,
+                                               const struct grpc_call *call)
 {
     struct api_tenant_name tenant = api_tenant_name_of(call);
     struct sharing_client *c = sharing_find(s, tenant);
@@ -127,7 +119,7 @@ static struct fair_client *sharing_client_of(struct sharing *s,
         proto_copy((uint8_t *)(c + 1), tenant.name);
         c->tenant = tenant;
         c->tenant.name.data = (uint8_t *)(c + 1);
-        fair_client_init(&c->fair);
+        shares_client_init(&c->fair);
         list_init(&c->open_ranges);
         sharing_set_share(s, c);
         table_add(&s->by_name, &c->link, table_hash(tenant.name));
@@ -137,9 +129,10 @@ static struct fair_client *sharing_client_of(struct sharing *s,
 }
 
 static bool sharing_is_delayed(const struct sharing *s,
-                               const struct fair_client *c)
+                               const struct shares_client *c)
 {
-    return c->delayed_ms && sharing_now_ms(s) < c->delayed_ms + DELAYED_MS;
+    return c->delayed_ms &&
+           sharing_now_ms(s) < c->delayed_ms + ADMIT_IDLE_TENANT_MS;
 }
 
 /* Frees idle clients, and updates the shares of the others. */
@@ -149,7 +142,7 @@ static void sharing_sweep(struct sharing *s)
     {
         struct sharing_client *c =
             container_of(it, struct sharing_client, in_all);
-        if (c->range_count == 0 && fair_client_is_idle(&c->fair) &&
+        if (c->range_count == 0 && shares_client_is_idle(&c->fair) &&
             !sharing_is_delayed(s, &c->fair)) {
             table_remove(&s->by_name, &c->link);
             list_remove(it);
@@ -176,20 +169,20 @@ static void sharing_open_range(const struct sharing *s, struct sharing_call *d)
     c->range_count++;
     c->worked_ms = sharing_now_ms(s);
     list_append(&c->open_ranges, &d->in_open_ranges);
-    fair_open_range(&c->fair);
+    shares_open_range(&c->fair);
 }
 
 static void sharing_close_range(struct sharing_call *d)
 {
     if (!list_empty(&d->in_open_ranges)) {
         list_remove(&d->in_open_ranges);
-        fair_close_range(d->waiter.client);
+        shares_close_range(d->waiter.client);
     }
 }
 
 /* Ranges that only wait must not hold up their client's further ranges. */
 static void sharing_close_idle_ranges(const struct sharing *s,
-                                      struct fair_client *client)
+                                      struct shares_client *client)
 {
     struct sharing_client *c =
         container_of(client, struct sharing_client, fair);
@@ -202,7 +195,7 @@ static void sharing_close_idle_ranges(const struct sharing *s,
     if (work_ns != c->work_ns) {
         c->work_ns = work_ns;
         c->worked_ms = sharing_now_ms(s);
-    } else if (sharing_now_ms(s) >= c->worked_ms + RANGES_IDLE_MS) {
+    } else if (sharing_now_ms(s) >= c->worked_ms + ADMIT_PASS_MS) {
         list_each(it, next, &c->open_ranges)
         {
             sharing_close_range(
@@ -213,18 +206,18 @@ static void sharing_close_idle_ranges(const struct sharing *s,
 
 /* ---- calls that wait ---- */
 
-static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
+static bool sharing_is_wanted(void *ctx, struct shares_waiter *w)
 {
     struct sharing *s = ctx;
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
-    if (w->lane == FAIR_RANGE) {
+    if (w->lane == SHARES_RANGE) {
         sharing_close_idle_ranges(s, w->client);
     }
     if (d->refuse_ms == 0 ||
         (grpc_call_alive(d->call) && sharing_now_ms(s) < d->refuse_ms)) {
         return true;
     }
-    fair_cancel(&s->fair, w);
+    shares_cancel(&s->fair, w);
     if (grpc_call_alive(d->call)) {
         api_fail(d->call, API_TOO_MANY_REQUESTS);
     }
@@ -232,7 +225,7 @@ static bool sharing_is_wanted(void *ctx, struct fair_waiter *w)
     return false;
 }
 
-static void sharing_run(void *ctx, struct fair_waiter *w)
+static void sharing_run(void *ctx, struct shares_waiter *w)
 {
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
     struct grpc_call *call = d->refuse_ms ? d->call : grpc_call_ref(d->call);
@@ -246,10 +239,10 @@ static void sharing_run(void *ctx, struct fair_waiter *w)
 static void sharing_dispatch(void *ctx)
 {
     struct sharing *s = ctx;
-    fair_dispatch(&s->fair, sharing_now_ms(s), sharing_is_wanted, sharing_run,
-                  s);
+    shares_dispatch(&s->fair, sharing_now_ms(s), sharing_is_wanted, sharing_run,
+                    s);
     if (s->fair.waiting_count) {
-        timer_start(s->dispatch, DISPATCH_MS, 0);
+        timer_start(s->dispatch, 1, 0);
     }
 }
 
@@ -258,23 +251,19 @@ static struct sharing_call *sharing_attach(struct sharing *s,
 {
     struct sharing_call *d = api_attach(call, s, sizeof *d);
     d->call = call;
-    list_init(&d->waiter.link);
+    list_init(&d->waiter.base.link);
     list_init(&d->in_open_ranges);
     return d;
 }
 
-/* False: too many of the tenant's requests wait, and the call is ended. */
-static bool sharing_hold(struct sharing *s, struct sharing_call *d)
+/* The tenant's budget for open calls limits how many can wait. */
+static void sharing_hold(struct sharing *s, struct sharing_call *d)
 {
-    if (!fair_wait(&s->fair, &d->waiter, sharing_now_ms(s))) {
-        api_fail(d->call, API_TOO_MANY_REQUESTS);
-        return false;
-    }
+    shares_wait(&s->fair, &d->waiter, sharing_now_ms(s));
     if (s->fair.waiting_count == 1) {
-        timer_start(s->dispatch, DISPATCH_MS, 0);
+        timer_start(s->dispatch, 1, 0);
     }
     grpc_call_hold(d->call);
-    return true;
 }
 
 /* The call is rejected early enough for its client to get the reason. */
@@ -295,17 +284,17 @@ static uint64_t sharing_refuse_ms(const struct sharing *s,
 
 /* Resolves a value of the table `lanes`. Any client may send API_RENEWAL_KEY,
  * because all of a client's lanes count toward the same share. */
-static enum fair_lane sharing_lane_of(const struct grpc_call *call,
-                                      uint8_t kind, bool has_range_end)
+static enum shares_lane sharing_lane_of(const struct grpc_call *call,
+                                        uint8_t kind, bool has_range_end)
 {
-    if (kind < FAIR_LANES) {
+    if (kind < SHARES_LANES) {
         return kind;
     }
     if (kind == LANE_WAITING_RANGE || has_range_end) {
-        return FAIR_RANGE;
+        return SHARES_RANGE;
     }
-    return grpc_call_metadata(call, API_RENEWAL_KEY).data ? FAIR_RENEWAL
-                                                          : FAIR_READ;
+    return grpc_call_metadata(call, API_RENEWAL_KEY).data ? SHARES_RENEWAL
+                                                          : SHARES_READ;
 }
 
 static bool sharing_admit(void *state, struct grpc_call *call)
@@ -315,19 +304,19 @@ static bool sharing_admit(void *state, struct grpc_call *call)
         return true;
     }
     uint8_t kind = s->lanes[api_rpc_index(call)];
-    if (kind == LANE_NONE || kind == FAIR_WATCH) {
+    if (kind == LANE_NONE || kind == SHARES_WATCH) {
         return true;
     }
     struct slice message = grpc_call_message(call);
-    enum fair_lane lane =
+    enum shares_lane lane =
         sharing_lane_of(call, kind,
                         kind == LANE_BY_RANGE_END &&
                             api_request_keys(call, message).end.size > 0);
-    bool is_range = lane == FAIR_RANGE && kind != LANE_WAITING_RANGE;
-    struct fair_client *client = sharing_client_of(s, call);
+    bool is_range = lane == SHARES_RANGE && kind != LANE_WAITING_RANGE;
+    struct shares_client *client = sharing_client_of(s, call);
     bool may_run =
-        fair_admit(&s->fair, client, lane, message.size,
-                   s->fair.is_sharing ? sharing_now_ms(s) : s->tick_ms);
+        shares_admit(&s->fair, client, lane, message.size,
+                     s->fair.is_sharing ? sharing_now_ms(s) : s->tick_ms);
     if (may_run && !is_range) {
         return true;
     }
@@ -341,11 +330,9 @@ static bool sharing_admit(void *state, struct grpc_call *call)
         return true;
     }
     d->refuse_ms = sharing_refuse_ms(s, call);
-    bool is_held = sharing_hold(s, d);
-    if (is_held) {
-        grpc_call_ref(call);
-    }
-    return is_held;
+    sharing_hold(s, d);
+    grpc_call_ref(call);
+    return true;
 }
 
 /* The request has been served, and is charged when the stream continues. */
@@ -357,15 +344,15 @@ static void sharing_on_watch_request(void *state, struct grpc_call *call,
         return;
     }
     struct sharing_call *d = api_attached(call, s);
-    if (d && !list_empty(&d->waiter.link)) {
+    if (d && !list_empty(&d->waiter.base.link)) {
         grpc_call_hold(call); /* the API has resumed it after a drain */
         return;
     }
-    struct fair_client *client = sharing_client_of(s, call);
-    if (!fair_admit(&s->fair, client, FAIR_WATCH, 0, sharing_now_ms(s))) {
+    struct shares_client *client = sharing_client_of(s, call);
+    if (!shares_admit(&s->fair, client, SHARES_WATCH, 0, sharing_now_ms(s))) {
         d = d ? d : sharing_attach(s, call);
         d->waiter.client = client;
-        d->waiter.lane = FAIR_WATCH;
+        d->waiter.lane = SHARES_WATCH;
         sharing_hold(s, d);
     }
 }
@@ -377,12 +364,12 @@ static void sharing_on_ended(void *state, struct grpc_call *call,
     struct sharing_call *d = api_attached(call, s);
     if (d && d->has_begun) {
         sharing_close_range(d);
-        fair_measure_range(d->waiter.client, sharing_work_ns(call),
-                           grpc_call_sent(call));
+        shares_measure_range(d->waiter.client, sharing_work_ns(call),
+                             grpc_call_sent(call));
         container_of(d->waiter.client, struct sharing_client, fair)
             ->range_count--;
-    } else if (d && d->waiter.lane == FAIR_WATCH) {
-        fair_cancel(&s->fair, &d->waiter);
+    } else if (d && d->waiter.lane == SHARES_WATCH) {
+        shares_cancel(&s->fair, &d->waiter);
     }
 }
 
@@ -392,9 +379,9 @@ static void sharing_on_cost(void *state, const struct grpc_call *call,
     struct sharing *s = state;
     uint8_t kind = s->lanes[api_rpc_index(call)];
     if (kind != LANE_NONE && limits_exist(s->limits)) {
-        fair_measure(&s->fair, sharing_client_of(s, call),
-                     sharing_lane_of(call, kind, cost->is_range),
-                     cost->requests, cost->busy_ns, cost->bytes_out);
+        shares_measure(&s->fair, sharing_client_of(s, call),
+                       sharing_lane_of(call, kind, cost->is_range),
+                       cost->requests, cost->busy_ns, cost->bytes_out);
     }
 }
 
@@ -432,7 +419,7 @@ static int sharing_start(void *state)
     s->limits = node_limits(s->node);
     s->tick_ms = sharing_now_ms(s);
     list_init(&s->clients);
-    fair_init(&s->fair, s->tick_ms);
+    shares_init(&s->fair, s->tick_ms);
     s->dispatch = timer_new(node_loop(s->node), sharing_dispatch, s);
     api_add_hooks(a, &hooks, s);
     return 0;
@@ -446,23 +433,23 @@ static void sharing_tick(void *state)
     if (s->tick_ms >= s->sweep_ms ||
         s->limits_revision != limits_revision(s->limits) ||
         s->auth_revision != auth_revision(node_auth(s->node))) {
-        s->sweep_ms = s->tick_ms + SWEEP_MS;
+        s->sweep_ms = s->tick_ms + ADMIT_IDLE_TENANT_MS;
         s->limits_revision = limits_revision(s->limits);
         s->auth_revision = auth_revision(node_auth(s->node));
         sharing_sweep(s);
     }
-    fair_tick(&s->fair, s->tick_ms,
-              s->fair.active_count > 1 ? api_busy_part(a) : 0);
+    shares_tick(&s->fair, s->tick_ms,
+                s->fair.active_count > 1 ? api_busy_part(a) : 0);
     api_set_pressure(a, s->fair.is_reserving ? API_CROWDED
                         : s->fair.is_sharing ? API_SATURATED
                                              : API_RELAXED);
     sharing_dispatch(s);
 }
 
-static bool sharing_drop(void *ctx, struct fair_waiter *w)
+static bool sharing_drop(void *ctx, struct shares_waiter *w)
 {
     struct sharing_call *d = container_of(w, struct sharing_call, waiter);
-    fair_cancel(ctx, w);
+    shares_cancel(ctx, w);
     if (d->refuse_ms) {
         grpc_call_unref(d->call);
     }
@@ -475,7 +462,7 @@ static void sharing_close(void *state)
     if (s->limits == NULL) {
         return;
     }
-    fair_dispatch(&s->fair, 0, sharing_drop, NULL, &s->fair);
+    shares_dispatch(&s->fair, 0, sharing_drop, NULL, &s->fair);
     timer_free(s->dispatch);
     list_each(it, next, &s->clients)
     {

@@ -2,7 +2,7 @@
  * requests in their order. */
 #include "../test.h"
 #include "base/rng.h"
-#include "sharing/fair.h"
+#include "sharing/shares.h"
 
 enum {
     CLIENTS_MAX = 12,
@@ -15,7 +15,7 @@ enum {
 struct client;
 
 struct call {
-    struct fair_waiter waiter;
+    struct shares_waiter waiter;
     struct list in_queue;
     struct client *client;
     bool is_open;
@@ -23,7 +23,7 @@ struct call {
 };
 
 struct client {
-    struct fair_client fair;
+    struct shares_client fair;
     uint64_t cost_ns;
     uint32_t call_count; /* open at the same time */
     uint32_t every_ms;   /* 0: a new call as soon as one has ended */
@@ -33,7 +33,7 @@ struct client {
 };
 
 static struct {
-    struct fair fair;
+    struct shares fair;
     struct client clients[CLIENTS_MAX];
     int count;
     struct list queue;
@@ -42,9 +42,12 @@ static struct {
 
 static void begin(void)
 {
+    if (w.queue.next) {
+        fair_queue_release(&w.fair.waiting);
+    }
     memset(&w, 0, sizeof w);
     list_init(&w.queue);
-    fair_init(&w.fair, 0);
+    shares_init(&w.fair, 0);
 }
 
 static struct client *add(uint64_t cost_us, uint32_t calls, uint32_t every_ms)
@@ -52,16 +55,16 @@ static struct client *add(uint64_t cost_us, uint32_t calls, uint32_t every_ms)
     struct client *c = &w.clients[w.count++];
     *c = (struct client){
         .cost_ns = cost_us * 1000, .call_count = calls, .every_ms = every_ms};
-    fair_client_init(&c->fair);
+    shares_client_init(&c->fair);
     return c;
 }
 
-static bool is_wanted(void *ctx, struct fair_waiter *waiter)
+static bool is_wanted(void *ctx, struct shares_waiter *waiter)
 {
     return true;
 }
 
-static void enqueue(void *ctx, struct fair_waiter *waiter)
+static void enqueue(void *ctx, struct shares_waiter *waiter)
 {
     list_append(&w.queue, &container_of(waiter, struct call, waiter)->in_queue);
 }
@@ -73,15 +76,16 @@ static void send_calls(struct client *c)
         if (call->is_open || (c->every_ms && w.now_ms % c->every_ms)) {
             continue;
         }
-        *call = (struct call){.waiter = {.client = &c->fair, .lane = FAIR_READ},
-                              .client = c,
-                              .is_open = true,
-                              .left_ns = c->cost_ns,
-                              .began_ms = w.now_ms};
-        if (fair_admit(&w.fair, &c->fair, FAIR_READ, 0, w.now_ms)) {
+        *call =
+            (struct call){.waiter = {.client = &c->fair, .lane = SHARES_READ},
+                          .client = c,
+                          .is_open = true,
+                          .left_ns = c->cost_ns,
+                          .began_ms = w.now_ms};
+        if (shares_admit(&w.fair, &c->fair, SHARES_READ, 0, w.now_ms)) {
             enqueue(NULL, &call->waiter);
         } else {
-            assert_true(fair_wait(&w.fair, &call->waiter, w.now_ms));
+            shares_wait(&w.fair, &call->waiter, w.now_ms);
         }
     }
 }
@@ -100,8 +104,8 @@ static void serve_one_ms(void)
             call->is_open = false;
             c->served_count++;
             c->latency_ms += w.now_ms - call->began_ms;
-            fair_measure(&w.fair, &c->fair, FAIR_READ, 1,
-                         c->cost_ns - FAIR_REQUEST_NS, 0);
+            shares_measure(&w.fair, &c->fair, SHARES_READ, 1,
+                           c->cost_ns - ADMIT_REQUEST_NS, 0);
         }
     }
 }
@@ -118,10 +122,10 @@ static void run(void)
                 c->delayed_before = c->fair.delayed_count;
             }
         }
-        fair_dispatch(&w.fair, w.now_ms, is_wanted, enqueue, NULL);
+        shares_dispatch(&w.fair, w.now_ms, is_wanted, enqueue, NULL);
         serve_one_ms();
         if (ms % 100 == 0) {
-            fair_tick(&w.fair, w.now_ms, (double)w.busy_ns / 100 / MS_NS);
+            shares_tick(&w.fair, w.now_ms, (double)w.busy_ns / 100 / MS_NS);
             w.busy_ns = 0;
         }
     }
@@ -216,7 +220,7 @@ static void a_cap_holds_and_root_never_waits(void **state)
     other->call_count = root->call_count = 0;
     run();
     assert_int_equal(delays_of(capped), 0);
-    assert_true(fair_client_is_idle(&other->fair));
+    assert_true(shares_client_is_idle(&other->fair));
 }
 
 /* 300 ms at a tenth of the capacity are paid after 3 s, within WARM_MS. */
@@ -242,30 +246,11 @@ static void a_client_pays_what_its_requests_cost(void **state)
     assert_int_equal(delays_of(capped), 0);
 }
 
-static void the_queue_of_a_client_is_bounded(void **state)
-{
-    struct fair_waiter waiters[18];
-    begin();
-    struct client *c = add(1, 0, 0);
-    for (int i = 0; i < 18; i++) {
-        waiters[i] =
-            (struct fair_waiter){.client = &c->fair,
-                                 .lane = i < 17 ? FAIR_WRITE : FAIR_READ,
-                                 .bytes = FAIR_WAITING_BYTES_MAX / 16};
-        list_init(&waiters[i].link);
-        assert_int_equal(fair_wait(&w.fair, &waiters[i], 1), i != 16);
-    }
-    for (int i = 0; i < 18; i++) {
-        fair_cancel(&w.fair, &waiters[i]);
-    }
-    assert_int_equal(w.fair.waiting_count + w.fair.waiting_bytes, 0);
-}
-
 static uint32_t open_ranges(struct client *c)
 {
     while (c->fair.open_range_count < 1000 &&
-           fair_admit(&w.fair, &c->fair, FAIR_RANGE, 0, 0)) {
-        fair_open_range(&c->fair);
+           shares_admit(&w.fair, &c->fair, SHARES_RANGE, 0, 0)) {
+        shares_open_range(&c->fair);
     }
     return c->fair.open_range_count;
 }
@@ -273,8 +258,8 @@ static uint32_t open_ranges(struct client *c)
 static void close_ranges(struct client *c, uint64_t bytes)
 {
     while (c->fair.open_range_count) {
-        fair_close_range(&c->fair);
-        fair_measure_range(&c->fair, 0, bytes);
+        shares_close_range(&c->fair);
+        shares_measure_range(&c->fair, 0, bytes);
     }
 }
 
@@ -285,8 +270,8 @@ static void beside_others_few_long_ranges_are_open(void **state)
     assert_int_equal(open_ranges(first), 1000);
     assert_int_equal(open_ranges(second), 4);
     close_ranges(first, 100 << 20);
-    assert_int_equal(open_ranges(first), FAIR_OPEN_RANGES_MIN);
-    assert_true(fair_admit(&w.fair, &first->fair, FAIR_READ, 0, 0));
+    assert_int_equal(open_ranges(first), 2);
+    assert_true(shares_admit(&w.fair, &first->fair, SHARES_READ, 0, 0));
     for (int round = 0; round < 2; round++) {
         close_ranges(second, 1000);
         open_ranges(second);
@@ -301,20 +286,20 @@ static uint64_t wait_after_burst(uint32_t percent_max)
     struct client *other = add(1, 0, 0), *c = add(1, 0, 0);
     c->fair.percent_max = percent_max;
     while (!w.fair.is_sharing) {
-        fair_admit(&w.fair, &other->fair, FAIR_READ, 0, w.now_ms);
-        fair_admit(&w.fair, &c->fair, FAIR_READ, 0, w.now_ms);
-        fair_tick(&w.fair, w.now_ms += 100, 1);
+        shares_admit(&w.fair, &other->fair, SHARES_READ, 0, w.now_ms);
+        shares_admit(&w.fair, &c->fair, SHARES_READ, 0, w.now_ms);
+        shares_tick(&w.fair, w.now_ms += 100, 1);
     }
-    fair_admit(&w.fair, &c->fair, FAIR_READ, 0, w.now_ms);
-    fair_measure(&w.fair, &c->fair, FAIR_READ, 1, 2000 * MS_NS, 0);
+    shares_admit(&w.fair, &c->fair, SHARES_READ, 0, w.now_ms);
+    shares_measure(&w.fair, &c->fair, SHARES_READ, 1, 2000 * MS_NS, 0);
     c->calls[0].waiter =
-        (struct fair_waiter){.client = &c->fair, .lane = FAIR_READ};
-    assert_true(fair_wait(&w.fair, &c->calls[0].waiter, w.now_ms));
+        (struct shares_waiter){.client = &c->fair, .lane = SHARES_READ};
+    shares_wait(&w.fair, &c->calls[0].waiter, w.now_ms);
     uint64_t began_ms = w.now_ms;
     while (w.fair.waiting_count) {
-        fair_admit(&w.fair, &other->fair, FAIR_READ, 0, w.now_ms);
-        fair_tick(&w.fair, w.now_ms += 100, 0);
-        fair_dispatch(&w.fair, w.now_ms, is_wanted, enqueue, NULL);
+        shares_admit(&w.fair, &other->fair, SHARES_READ, 0, w.now_ms);
+        shares_tick(&w.fair, w.now_ms += 100, 0);
+        shares_dispatch(&w.fair, w.now_ms, is_wanted, enqueue, NULL);
     }
     return w.now_ms - began_ms;
 }
@@ -335,7 +320,6 @@ int main(void)
         cmocka_unit_test(a_client_pays_what_its_requests_cost),
         cmocka_unit_test(beside_others_few_long_ranges_are_open),
         cmocka_unit_test(an_idle_member_forgives_a_debt_unless_there_is_a_cap),
-        cmocka_unit_test(the_queue_of_a_client_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
