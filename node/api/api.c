@@ -73,10 +73,11 @@ struct api *api_new(const struct api_config *config)
     a->db = config->db;
     list_init(&a->streams);
     list_init(&a->waits);
-    list_init(&a->slices);
-    list_init(&a->offloads);
-    list_init(&a->reads);
-    api_turns_init(a);
+    fair_queue_init(&a->slices, QUEUE_SLICE);
+    fair_queue_init(&a->offloads, QUEUE_SLICE);
+    for (enum queue_kind kind = 0; kind < QUEUE_INPUT; kind++) {
+        fair_queue_init(&a->queues[kind], kind);
+    }
     list_init(&a->detached);
     list_init(&a->resets);
     list_init(&a->calls);
@@ -108,6 +109,11 @@ void api_free(struct api *a)
         api_unapplied_forget(a);
         api_auto_compact_stop(a);
         api_propose_detached_stop(a);
+        fair_queue_release(&a->slices);
+        fair_queue_release(&a->offloads);
+        for (enum queue_kind kind = 0; kind < QUEUE_INPUT; kind++) {
+            fair_queue_release(&a->queues[kind]);
+        }
         api_tenants_release(a);
         if (a->config.loop) {
             list_remove(&a->passes.hook.link);
@@ -156,9 +162,9 @@ void api_poll_waits(struct api *a)
     }
     while (!list_empty(&now)) {
         struct list *it = now.next;
-        struct api_wait *w = container_of(it, struct api_wait, link);
+        struct waiter *w = container_of(it, struct waiter, link);
         list_remove(it);
-        if (!w->poll(w)) {
+        if (!w->run(w)) {
             list_append(&a->waits, it);
         }
     }

@@ -120,7 +120,7 @@ static void api_auth_worked(void *ctx)
     struct grpc_call *call = s->base.call;
     OPENSSL_cleanse(s->password, strlen(s->password));
     free(s->password);
-    api_slot_release(s->base.api, api_charged_tenant(call), API_NEEDS_HASHER);
+    api_slot_release(s->base.api, api_charged_tenant(call), QUEUE_HASHER);
     if (grpc_call_alive(call)) {
         s->done(s);
     }
@@ -143,20 +143,19 @@ static void offload(const struct api *a, void (*run)(void *ctx),
     }
 }
 
-static bool api_auth_take_turn(struct api_wait *w)
+static bool api_auth_take_turn(struct waiter *w)
 {
     struct password_job *s = container_of(w, struct password_job, base.wait);
     s->password = api_auth_text_of(s->given);
-    api_slot_take(s->base.api, api_charged_tenant(s->base.call),
-                  API_NEEDS_HASHER);
+    api_slot_take(s->base.api, api_charged_tenant(s->base.call), QUEUE_HASHER);
     grpc_call_ref(s->base.call);
     offload(s->base.api, api_auth_work, api_auth_worked, s);
     return true;
 }
 
-static void api_auth_start(struct password_job *s, struct api_tenant *t)
+static void api_auth_start(struct password_job *s, uint64_t owner)
 {
-    api_turn_await_as(s->base.api, t, API_NEEDS_HASHER, &s->base.wait,
+    api_turn_await_as(s->base.api, owner, QUEUE_HASHER, &s->base.wait,
                       api_auth_take_turn);
 }
 
@@ -233,7 +232,7 @@ static void auth_hash_then_propose(struct grpc_call *call, uint32_t field,
         propose_hash(s); /* with an empty hash, which is never compared */
         return;
     }
-    api_auth_start(s, api_charged_tenant(call));
+    api_auth_start(s, grpc_call_charge(call)->owner);
 }
 
 void api_auth_user_add(struct grpc_call *call, struct slice message)
@@ -364,13 +363,13 @@ static void api_auth_compared(struct password_job *s)
 }
 
 /* Logins are charged to their address, which other tenants may share. */
-static bool api_auth_has_many_logins(const struct api *a,
-                                     const struct api_tenant *t)
+static bool api_auth_has_many_logins(const struct api *a, uint64_t owner)
 {
     enum { WAITING_MAX = 1000 };
-    const struct list *waits = &t->queues[API_NEEDS_HASHER].waits;
+    const struct list *waits = fair_queue_of(&a->queues[QUEUE_HASHER], owner);
     int count = 0;
-    for (const struct list *it = waits->next; it != waits; it = it->next) {
+    for (const struct list *it = waits ? waits->next : NULL; it != waits;
+         it = it->next) {
         if (++count == WAITING_MAX) {
             return limits_exist(a->tenants.limits);
         }
@@ -395,11 +394,11 @@ static void api_auth_compare(struct api_call *c)
                                (const char *)hash.data);
     l->job.done = api_auth_compared;
     /* Logins take turns by user, since many users may share an address. */
-    struct api_tenant *t = api_tenant_get(c->api, l->job.name, true);
-    if (api_auth_has_many_logins(c->api, t)) {
+    uint64_t owner = table_hash(l->job.name);
+    if (api_auth_has_many_logins(c->api, owner)) {
         api_fail(c->call, API_TOO_MANY_REQUESTS);
     } else {
-        api_auth_start(&l->job, t);
+        api_auth_start(&l->job, owner);
     }
 }
 

@@ -417,14 +417,14 @@ void api_read(struct api_call *c, void (*proceed)(struct api_call *c))
     replica_read(c->api->config.replica, &c->read);
 }
 
-void api_wait_for(struct api *a, struct api_wait *w,
-                  bool (*poll)(struct api_wait *w))
+void api_wait_for(struct api *a, struct waiter *w,
+                  bool (*poll)(struct waiter *w))
 {
-    w->poll = poll;
+    w->run = poll;
     list_append(&a->waits, &w->link);
 }
 
-static bool api_call_on_poll(struct api_wait *w)
+static bool api_call_on_poll(struct waiter *w)
 {
     struct api_call *c = container_of(w, struct api_call, wait);
     return c->poll(c);

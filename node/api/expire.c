@@ -7,7 +7,7 @@
 
 /* An expired lease that waits for its owner's turn; in api.expiries. */
 struct expiry {
-    struct api_wait wait;
+    struct waiter wait;
     struct api *api;
     int64_t lease;
 };
@@ -60,7 +60,7 @@ static struct api_revoke *expire_free_slot(struct api *a)
 
 /* A lease that has waited may be gone, or a change of leader may have restarted
  * its TTL. */
-static bool expire_take_turn(struct api_wait *w)
+static bool expire_take_turn(struct waiter *w)
 {
     struct expiry *e = container_of(w, struct expiry, wait);
     struct api *a = e->api;
@@ -104,8 +104,8 @@ static void expire_collect(struct api *a)
         struct expiry *e = mem_alloc(sizeof *e);
         *e = (struct expiry){.api = a, .lease = ids[i]};
         idmap_put(&a->expiries, (uint64_t)ids[i], e);
-        api_turn_await_as(a, api_tenant_get(a, owner, owner.size > 0),
-                          API_NEEDS_REVOCATION, &e->wait, expire_take_turn);
+        api_turn_await_as(a, table_hash(owner), QUEUE_REVOCATION, &e->wait,
+                          expire_take_turn);
     }
     if (count == COLLECTED_MAX) {
         api_later(a);
@@ -179,7 +179,7 @@ void api_expire_leases(struct api *a)
     }
     expire_collect(a);
     while (a->revoke_budget > 0 && expire_free_slot(a) &&
-           api_turn_give(a, API_NEEDS_REVOCATION)) {
+           api_turn_give(a, QUEUE_REVOCATION)) {
     }
 }
 

@@ -10,7 +10,7 @@
 enum { BEHIND_MIN = 2000 }; /* revisions; for fewer the loop is cheaper */
 
 struct api_history {
-    struct api_wait wait;
+    struct waiter wait;
     struct api_stream *stream;
     struct watch_offload *offload; /* NULL: the I/O thread is idle */
     struct mvcc_view *view;
@@ -70,7 +70,7 @@ static void api_history_returned(struct grpc_call *call, void *ctx)
     api_catch_up(s);
 }
 
-static bool api_history_offload(struct api_wait *w)
+static bool api_history_offload(struct waiter *w)
 {
     struct api_history *h = container_of(w, struct api_history, wait);
     struct api_stream *s = h->stream;
@@ -108,8 +108,9 @@ void api_catch_up(struct api_stream *s)
             s->history = h;
         }
         list_remove(&s->history->wait.link);
-        s->history->wait.poll = api_history_offload;
-        list_append(&s->api->offloads, &s->history->wait.link);
+        s->history->wait.run = api_history_offload;
+        fair_queue_add(&s->api->offloads, grpc_call_charge(s->call)->owner,
+                       &s->history->wait, api_now_ms(s->api));
     }
     api_later(s->api);
 }

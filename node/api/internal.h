@@ -32,10 +32,6 @@ enum {
     API_SLICE_BYTES = 512 << 10, /* a slice ends soon after this many bytes */
     /* No range begins later than this in a slice. */
     API_SLICE_MS = 5,
-    API_SLICES_IN_ROW = 8, /* slices of a job before the next job runs */
-    /* Long reads that take turns. All others have run one slice at most,
-     * because an unfinished response holds memory. */
-    API_READS_OPEN_MAX = 8,
     /* Refcount header, see api_body_begin(). */
     API_BODY_ROOM = sizeof(struct bytes),
     API_STREAM_FIRST_KEYS = 10,       /* in the first RangeStreamResponse */
@@ -139,11 +135,10 @@ struct api {
     struct list waits;
     struct list calls;    /* unary calls in progress, oldest first */
     struct list detached; /* proposals without a waiting call */
-    struct list slices;   /* jobs of api_run_in_slices() */
-    /* Streams that wait to pass watchers to an I/O thread. There may be
-     * thousands, so writes must not wait in the same list. */
-    struct list offloads;
-    struct list reads;   /* jobs of api_read_in_slices() */
+    /* The jobs of api_run_in_slices(). Streams that wait to pass watchers to an
+     * I/O thread are in `offloads`: there may be thousands, and writes must not
+     * wait for them. */
+    struct fair_queue slices, offloads;
     struct timer *room;  /* calls api_later() when reads wait for room */
     struct buf scratch;  /* body of the current response */
     struct timer *later; /* fires api_later_fire() */
@@ -194,9 +189,10 @@ struct api {
     struct api_tenants tenants;
     struct api_writes writes;
     struct api_passes passes;
-    struct api_turns turns;
-    struct api_wait counting; /* the job of api_space_count() */
-    bool is_count_long;       /* the count needs more than one slice */
+    struct fair_queue queues[QUEUE_INPUT];
+    uint32_t slot_counts[QUEUE_INPUT];
+    struct waiter counting; /* the job of api_space_count() */
+    bool is_count_long;     /* the count needs more than one slice */
 };
 
 enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
@@ -216,7 +212,7 @@ struct api_call {
     bool handles_apply_errors;
     struct replica_proposal proposal;
     /* See api_call_propose_in_turn() and api_read_poll_renewal(). */
-    struct api_wait deferral;
+    struct waiter deferral;
     struct replica_read read;
     struct apply_out out;
     uint32_t proposed_bytes;
@@ -229,7 +225,7 @@ struct api_call {
     uint64_t requested_ms, ready_ms;
     uint64_t index;
     bool is_read;
-    struct api_wait wait;
+    struct waiter wait;
     /* Called after the proposal was applied without an error, or when the read
      * index is confirmed. */
     void (*proceed)(struct api_call *c);
@@ -295,8 +291,8 @@ struct api_call *api_call_of(const struct grpc_call *call);
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c));
 void api_call_fail(struct api_call *c, int err);
-void api_wait_for(struct api *a, struct api_wait *w,
-                  bool (*poll)(struct api_wait *w));
+void api_wait_for(struct api *a, struct waiter *w,
+                  bool (*poll)(struct waiter *w));
 /* Sends the response header and `body`, then status OK. */
 void api_respond(struct api *a, struct grpc_call *call, int64_t revision,
                  struct slice body);

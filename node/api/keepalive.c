@@ -21,7 +21,7 @@ struct renewal {
     struct api_stream *stream;
     struct api *api;
     struct api_tenant *tenant; /* This tenant holds the forwarding slot. */
-    struct api_wait wait;
+    struct waiter wait;
     bool is_forwarded; /* the leader has been asked */
     /* The leader's response, which waits for those of earlier requests. */
     bool is_answered;
@@ -46,7 +46,7 @@ struct keepalive {
     bool half_closed;
     struct replica_read read;
     /* The stream waits here for its turn to forward a renewal. */
-    struct api_wait turn;
+    struct waiter turn;
     bool has_turn;
 };
 
@@ -88,7 +88,7 @@ static void keepalive_end_renewal(struct renewal *r, int err, int64_t ttl_s)
 
 static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s);
 
-static bool keepalive_take_turn(struct api_wait *w);
+static bool keepalive_take_turn(struct waiter *w);
 
 /* False: the stream has to wait for its turn. */
 static bool keepalive_may_forward(struct keepalive *ka)
@@ -96,10 +96,10 @@ static bool keepalive_may_forward(struct keepalive *ka)
     bool may =
         ka->has_turn ||
         api_slot_is_free(ka->stream->api, api_charged_tenant(ka->stream->call),
-                         API_NEEDS_FORWARD);
+                         QUEUE_FORWARD);
     ka->has_turn = false;
     if (!may && list_empty(&ka->turn.link)) {
-        api_turn_await(ka->stream->call, API_NEEDS_FORWARD, &ka->turn,
+        api_turn_await(ka->stream->call, QUEUE_FORWARD, &ka->turn,
                        keepalive_take_turn);
     }
     return may;
@@ -122,7 +122,7 @@ static void keepalive_forward(struct keepalive *ka)
         if (!r->is_forwarded) {
             r->is_forwarded = true;
             r->tenant = api_charged_tenant(ka->stream->call);
-            api_slot_take(a, r->tenant, API_NEEDS_FORWARD);
+            api_slot_take(a, r->tenant, QUEUE_FORWARD);
             r->revision = mvcc_revision(*a->mvcc);
             a->config.callbacks.forward_keepalive(
                 a->config.callbacks.ctx, r->id, api_keepalive_forwarded, r);
@@ -155,7 +155,7 @@ static bool keepalive_try_renewal(struct renewal *r)
 }
 
 static void keepalive_run_queue(struct api_stream *s);
-static bool keepalive_poll(struct api_wait *w);
+static bool keepalive_poll(struct waiter *w);
 
 static struct renewal *keepalive_first(struct keepalive *ka)
 {
@@ -303,7 +303,7 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
 {
     struct renewal *r = ctx;
     struct api_stream *s = r->stream;
-    api_slot_release(r->api, r->tenant, API_NEEDS_FORWARD);
+    api_slot_release(r->api, r->tenant, QUEUE_FORWARD);
     if (!s) {
         free(r);
         return;
@@ -316,7 +316,7 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
     }
 }
 
-static bool keepalive_take_turn(struct api_wait *w)
+static bool keepalive_take_turn(struct waiter *w)
 {
     struct keepalive *ka = container_of(w, struct keepalive, turn);
     /* If this member has become the leader, the queue may wait for something
@@ -330,7 +330,7 @@ static bool keepalive_take_turn(struct api_wait *w)
     return true;
 }
 
-static bool keepalive_poll(struct api_wait *w)
+static bool keepalive_poll(struct waiter *w)
 {
     struct renewal *r = container_of(w, struct renewal, wait);
     struct api_stream *s = r->stream;

@@ -113,7 +113,7 @@ static void lease_revoke_read(struct api_call *c)
 static void lease_revoke_read_failed(struct api_call *c, int err)
 {
     if (err == ERR_LEADER_CHANGED) {
-        api_call_await(c, API_NEEDS_TIME, lease_revoke_read);
+        api_call_await(c, QUEUE_READ, lease_revoke_read);
     } else {
         api_fail(c->call, err);
     }
@@ -241,7 +241,7 @@ static void api_lease_forwarded(void *ctx, int err,
     struct api_call *c = ctx;
     struct grpc_call *call = c->call;
     struct ttl_call *t = container_of(c, struct ttl_call, base);
-    api_slot_release(c->api, api_charged_tenant(call), API_NEEDS_FORWARD);
+    api_slot_release(c->api, api_charged_tenant(call), QUEUE_FORWARD);
     t->info = err ? lease_missing
                   : (struct lease_info){.ttl_s = r->grantedttl,
                                         .remaining_s = r->ttl};
@@ -262,9 +262,9 @@ static void lease_forward_ttl(struct api_call *c)
     struct ttl_call *t = container_of(c, struct ttl_call, base);
     struct api *a = c->api;
     if (api_is_leader(a)) { /* elected while the call waited */
-        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+        api_call_await(c, QUEUE_READ, lease_serve_ttl);
     } else {
-        api_slot_take(a, api_charged_tenant(c->call), API_NEEDS_FORWARD);
+        api_slot_take(a, api_charged_tenant(c->call), QUEUE_FORWARD);
         grpc_call_ref(c->call);
         a->config.callbacks.forward_timetolive(a->config.callbacks.ctx, t->id,
                                                api_lease_forwarded, c);
@@ -276,7 +276,7 @@ static void lease_answer_as_leader(struct api_call *c)
     struct ttl_call *t = container_of(c, struct ttl_call, base);
     struct api *a = c->api;
     if (!lease_is_primary(a->config.lessor)) {
-        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+        api_call_await(c, QUEUE_READ, lease_serve_ttl);
     } else if (lease_take_room(t, lease_answer_as_leader)) {
         t->info = lease_missing;
         lease_get(a->config.lessor, t->id, api_now_ms(a), &t->info);
@@ -291,14 +291,14 @@ static void lease_serve_ttl(struct api_call *c)
     if (api_is_leader(c->api)) {
         api_read(c, lease_answer_as_leader);
     } else {
-        api_call_await_slot(c, API_NEEDS_FORWARD, lease_forward_ttl);
+        api_call_await_slot(c, QUEUE_FORWARD, lease_forward_ttl);
     }
 }
 
 static void lease_ttl_failed(struct api_call *c, int err)
 {
     if (err == ERR_LEADER_CHANGED) {
-        api_call_await(c, API_NEEDS_TIME, lease_serve_ttl);
+        api_call_await(c, QUEUE_READ, lease_serve_ttl);
     } else {
         api_fail(c->call, err);
     }

@@ -236,7 +236,7 @@ struct move_call {
     uint64_t target;
 };
 
-static bool leader_moved(struct api_wait *w)
+static bool leader_moved(struct waiter *w)
 {
     struct move_call *m = container_of(w, struct move_call, base.wait);
     struct api_call *c = &m->base;

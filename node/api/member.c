@@ -275,7 +275,7 @@ void api_member_update(struct grpc_call *call, struct slice message)
 /* ---- promotion ---- */
 
 /* Responds once this member has applied the promotion. */
-static bool member_poll_promotion(struct api_wait *w)
+static bool member_poll_promotion(struct waiter *w)
 {
     struct reconfig_call *rc = container_of(w, struct reconfig_call, base.wait);
     const struct member *m =

@@ -28,7 +28,7 @@ struct observer {
     size_t next_charged;
     bool is_next_too_large;
     int64_t next_revision;
-    struct api_wait wake;
+    struct waiter wake;
 };
 
 static void send_kv(struct observer *o, int64_t revision, struct slice kv)
@@ -101,7 +101,7 @@ static void api_observe_take_event(struct observer *o, const struct event *e)
     }
 }
 
-static bool api_observe_go_on(struct api_wait *w);
+static bool api_observe_go_on(struct waiter *w);
 
 static void api_observe_drained(struct grpc_call *call)
 {
@@ -125,7 +125,7 @@ static bool api_observe_emit(void *ctx, const struct watch_response *r)
     }
     o->over = o->over || r->canceled;
     if (o->over && list_empty(&o->wake.link)) {
-        api_turn_await(o->stream->call, API_NEEDS_TIME, &o->wake,
+        api_turn_await(o->stream->call, QUEUE_READ, &o->wake,
                        api_observe_go_on);
     }
     return api_stream_takes_events(o->stream, api_observe_drained);
@@ -191,7 +191,7 @@ static void api_observe_look(struct observer *o)
     }
 }
 
-static bool api_observe_go_on(struct api_wait *w)
+static bool api_observe_go_on(struct waiter *w)
 {
     struct observer *o = container_of(w, struct observer, wake);
     api_observe_stop_watching(o);
@@ -227,7 +227,7 @@ static void observe_read_done(struct replica_read *rd, int err)
         grpc_finish(o->stream->call, GRPC_UNKNOWN,
                     "election: observe closed early");
     } else {
-        api_turn_await(o->stream->call, API_NEEDS_TIME, &o->wake,
+        api_turn_await(o->stream->call, QUEUE_READ, &o->wake,
                        api_observe_go_on);
     }
 }

@@ -110,7 +110,7 @@ static void queue_lose_key(struct api_session *s)
     api_session_fail(&s->base, s->gone);
 }
 
-static bool queue_woken(struct api_wait *w)
+static bool queue_woken(struct waiter *w)
 {
     struct api_session *s = container_of(w, struct api_session, wake);
     api_queue_stop_watching(s);
@@ -142,7 +142,7 @@ static bool api_queue_emit(void *ctx, const struct watch_response *r)
     struct api_session *s = ctx;
     bool is_changed = r->event_count > 0 || r->canceled;
     if (is_changed && list_empty(&s->wake.link)) {
-        api_turn_await(s->base.call, API_NEEDS_TIME, &s->wake, queue_woken);
+        api_turn_await(s->base.call, QUEUE_READ, &s->wake, queue_woken);
     }
     return true;
 }

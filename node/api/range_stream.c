@@ -36,7 +36,7 @@ struct range_stream {
     struct grpc_call *call;
     struct replica_read read;
     bool reading;
-    struct api_wait wait;
+    struct api_long_read slices;
     struct api_meter *meter;
     uint64_t auth_revision; /* at the start */
     int64_t revision;       /* in the response header */
@@ -319,7 +319,7 @@ static void api_range_stream_finish(struct range_stream *s)
 }
 
 static void api_range_stream_schedule(struct range_stream *s);
-static bool api_range_stream_start(struct api_wait *w);
+static bool api_range_stream_start(struct waiter *w);
 
 static void api_range_stream_await_allowance(struct grpc_call *call)
 {
@@ -327,7 +327,7 @@ static void api_range_stream_await_allowance(struct grpc_call *call)
     struct range_stream *s = stream->state;
     if (s && grpc_call_alive(call)) {
         api_room_take(call, 0);
-        api_turn_await(call, API_NEEDS_ALLOWANCE, &s->wait,
+        api_turn_await(call, QUEUE_ALLOWANCE, &s->slices.waiter,
                        api_range_stream_start);
     }
 }
@@ -445,8 +445,8 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     struct api *a = s->api;
     bool is_held = s->is_sorted && !s->is_read && s->job.is_store_pinned;
     if (is_held && s->view == NULL) {
-        s->err = api_view_on_loop(a, &s->job, &s->wait, &s->view);
-    } else if (api_view_has_expired(a, &s->wait)) {
+        s->err = api_view_on_loop(a, &s->job, &s->slices, &s->view);
+    } else if (api_view_has_expired(a, &s->slices)) {
         s->err = API_SORT_TOO_SLOW;
     }
     if (s->err) {
@@ -461,7 +461,7 @@ static enum range_stream_step range_stream_step_on_loop(struct range_stream *s)
     if (s->is_read || step == STEP_LAST) {
         mvcc_view_free(s->view);
         s->view = NULL;
-        s->wait.view_ms = 0;
+        s->slices.view_ms = 0;
     }
     return step;
 }
@@ -485,9 +485,10 @@ static bool api_range_stream_next_slice(struct range_stream *s)
     return step == STEP_WAIT && range_stream_wait_for_client(s);
 }
 
-static bool api_range_stream_run(struct api_wait *w)
+static bool api_range_stream_run(struct waiter *w)
 {
-    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct range_stream *s =
+        container_of(w, struct range_stream, slices.waiter);
     struct api *a = s->api;
     bool is_work = api_work_begin(a, s->call);
     bool is_over = api_range_stream_next_slice(s);
@@ -519,9 +520,10 @@ static bool range_stream_take_room(struct range_stream *s)
 }
 
 /* A small stream reserves nothing, so it checks memory again in its turn. */
-static bool api_range_stream_run_rationed(struct api_wait *w)
+static bool api_range_stream_run_rationed(struct waiter *w)
 {
-    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct range_stream *s =
+        container_of(w, struct range_stream, slices.waiter);
     if ((s->is_small && !range_stream_take_room(s)) ||
         !api_range_stream_run(w)) {
         api_range_stream_schedule(s);
@@ -531,21 +533,21 @@ static bool api_range_stream_run_rationed(struct api_wait *w)
 
 /* While memory is short, only a stream that is small or within its tenant's
  * allowance goes on. */
-static bool api_range_stream_ration(struct api_wait *w)
+static bool api_range_stream_ration(struct waiter *w)
 {
-    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct range_stream *s =
+        container_of(w, struct range_stream, slices.waiter);
     range_stream_take_room(s);
     if (s->is_rationed) {
-        api_turn_await(s->call, API_NEEDS_TIME, w,
-                       api_range_stream_run_rationed);
+        api_turn_await(s->call, QUEUE_READ, w, api_range_stream_run_rationed);
     }
     return s->is_rationed;
 }
 
 static void api_range_stream_schedule(struct range_stream *s)
 {
-    if (!api_range_stream_ration(&s->wait)) {
-        api_read_in_slices(s->call, &s->wait, api_range_stream_run,
+    if (!api_range_stream_ration(&s->slices.waiter)) {
+        api_read_in_slices(s->call, &s->slices, api_range_stream_run,
                            api_range_stream_ration);
     }
 }
@@ -576,9 +578,10 @@ static bool range_stream_begin(struct range_stream *s)
     return true;
 }
 
-static bool api_range_stream_start(struct api_wait *w)
+static bool api_range_stream_start(struct waiter *w)
 {
-    struct range_stream *s = container_of(w, struct range_stream, wait);
+    struct range_stream *s =
+        container_of(w, struct range_stream, slices.waiter);
     if (!range_stream_take_room(s)) {
         api_range_stream_await_allowance(s->call);
     } else if ((s->has_job || range_stream_begin(s)) &&
@@ -598,7 +601,7 @@ static void api_range_stream_read_done(struct replica_read *rd, int err)
     if (err) {
         api_fail(s->call, err);
     } else {
-        api_range_stream_start(&s->wait);
+        api_range_stream_start(&s->slices.waiter);
     }
     api_work_end(a, is_work);
 }
@@ -637,7 +640,7 @@ static struct range_stream *range_stream_new(struct api_stream *stream,
     buf_init(&s->body, APPLY_BODY_BYTES_MAX);
     buf_init(&s->until, APPLY_BODY_BYTES_MAX);
     arena_init(&s->view_arena);
-    list_init(&s->wait.link);
+    list_init(&s->slices.waiter.link);
     return s;
 }
 
@@ -661,7 +664,7 @@ void api_kv_range_stream(struct grpc_call *call, struct slice message)
     struct range_stream *s = range_stream_new(stream, &range);
     stream->state = s;
     if (api_can_read_locally(stream->api, range.serializable)) {
-        api_range_stream_start(&s->wait);
+        api_range_stream_start(&s->slices.waiter);
         return;
     }
     s->reading = true;
@@ -677,7 +680,7 @@ void api_kv_range_stream_end(struct grpc_call *call)
         if (s->reading) {
             replica_read_cancel(stream->api->config.replica, &s->read);
         }
-        list_remove(&s->wait.link);
+        list_remove(&s->slices.waiter.link);
         stream->state = NULL;
         s->is_gone = true;
         if (!s->is_offloaded) {

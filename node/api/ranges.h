@@ -9,7 +9,7 @@
 #include "parts.h"
 
 struct api_meter;
-struct api_wait;
+struct api_long_read;
 
 struct api_ranges {
     /* The jobs from `at` to `count` have begun and not ended. Those of a Txn
@@ -62,6 +62,6 @@ void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
  * sets w->view_ms. *ret_view NULL: no view is available, so read everything in
  * one slice. ERR_COMPACTED. */
 int api_view_on_loop(struct api *a, const struct apply_range_job *job,
-                     struct api_wait *w, struct mvcc_view **ret_view);
+                     struct api_long_read *w, struct mvcc_view **ret_view);
 
 #endif

@@ -13,6 +13,7 @@
 
 struct read_call {
     struct api_call base;
+    struct api_long_read slices;
     uint64_t auth_revision; /* its value when the call began */
     struct api_ranges ranges;
     bool has_jobs; /* the comparisons are over, the ranges begun */
@@ -42,7 +43,8 @@ static void api_read_release(struct api_call *c)
 {
     struct read_call *r = container_of(c, struct read_call, base);
     api_ranges_release(&r->ranges);
-    c->wait.view_ms = 0;
+    list_remove(&r->slices.waiter.link);
+    r->slices.view_ms = 0;
     if (r->txn) {
         apply_compare_end(&r->compares);
     }
@@ -105,7 +107,7 @@ static int api_read_begin_jobs(struct read_call *r)
 }
 
 int api_view_on_loop(struct api *a, const struct apply_range_job *job,
-                     struct api_wait *w, struct mvcc_view **ret_view)
+                     struct api_long_read *w, struct mvcc_view **ret_view)
 {
     const struct mvcc_span span = {job->range.key, job->range.end};
     const struct mvcc_view_config of = {
@@ -126,7 +128,7 @@ int api_view_on_loop(struct api *a, const struct apply_range_job *job,
 /* The store may not change under a sorted range, so without a view the whole
  * range is read in one step. */
 static int api_read_on_loop(struct api *a, struct api_ranges *r,
-                            struct api_wait *w)
+                            struct api_long_read *w)
 {
     if (api_view_has_expired(a, w)) {
         return API_SORT_TOO_SLOW;
@@ -155,7 +157,7 @@ static void api_read_again(struct grpc_call *call)
 {
     struct api_call *c = grpc_call_ctx(call);
     api_read_release(c);
-    api_call_await(c, API_NEEDS_TIME, api_read_begin);
+    api_call_await(c, QUEUE_READ, api_read_begin);
 }
 
 static const struct apply_range_job *api_read_job(const struct read_call *r)
@@ -191,8 +193,8 @@ static bool api_read_fits_allowance(struct read_call *r)
     api_read_keep_range(r);
     api_read_release(&r->base);
     buf_release(&r->base.out.body);
-    enum api_need need = api_room_need(r->base.call);
-    r->is_too_large = need == API_NEEDS_MEMORY;
+    enum queue_kind need = api_room_need(r->base.call);
+    r->is_too_large = need == QUEUE_MEMORY;
     api_call_await(&r->base, need, api_read_begin);
     return false;
 }
@@ -244,7 +246,7 @@ static bool api_read_next_slice(struct read_call *r)
         }
     }
     if (r->has_jobs) {
-        err = api_read_on_loop(a, ranges, &r->base.wait);
+        err = api_read_on_loop(a, ranges, &r->slices);
     }
     if (err == 0 && r->is_rationed && !api_read_fits_allowance(r)) {
         return true;
@@ -278,9 +280,9 @@ static bool api_read_next_slice(struct read_call *r)
     return true;
 }
 
-static bool api_read_continue(struct api_wait *w)
+static bool api_read_continue(struct waiter *w)
 {
-    struct read_call *r = container_of(w, struct read_call, base.wait);
+    struct read_call *r = container_of(w, struct read_call, slices.waiter);
     struct api *a = r->base.api;
     bool is_work = api_work_begin(a, r->base.call);
     bool is_over = api_read_next_slice(r);
@@ -301,7 +303,7 @@ static void api_read_await_rationed(struct read_call *r)
     if (err) {
         api_read_finish(r, err);
     } else {
-        api_call_await(&r->base, API_NEEDS_TIME, api_read_continue_rationed);
+        api_call_await(&r->base, QUEUE_READ, api_read_continue_rationed);
     }
 }
 
@@ -313,14 +315,14 @@ static void api_read_continue_rationed(struct api_call *c)
     }
 }
 
-static bool api_read_ration(struct api_wait *w)
+static bool api_read_ration(struct waiter *w)
 {
-    struct read_call *r = container_of(w, struct read_call, base.wait);
+    struct read_call *r = container_of(w, struct read_call, slices.waiter);
     if (r->is_too_large || !api_ranges_are_small(&r->ranges)) {
         return false;
     }
     r->is_rationed = true;
-    api_call_await(&r->base, API_NEEDS_TIME, api_read_continue_rationed);
+    api_call_await(&r->base, QUEUE_READ, api_read_continue_rationed);
     return true;
 }
 
@@ -380,15 +382,15 @@ static void api_read_serve(struct api_call *c)
     }
     /* A Range that has filled its short first slice gets a whole one
      * immediately, unless other reads wait. */
-    bool is_alone = list_empty(&a->reads);
+    bool is_alone = fair_queue_is_idle(&a->queues[QUEUE_SLICE]);
     if (is_alone && r->txn == NULL && body->size >= APPLY_STEP_BYTES &&
-        api_read_continue(&c->wait)) {
+        api_read_continue(&r->slices.waiter)) {
         return;
     }
     if (!is_alone) {
         buf_trim(body);
     }
-    api_read_in_slices(c->call, &c->wait, api_read_continue, api_read_ration);
+    api_read_in_slices(c->call, &r->slices, api_read_continue, api_read_ration);
 }
 
 static void api_read_begin(struct api_call *c)
@@ -405,7 +407,7 @@ static void api_read_on_key_lease(void *ctx, int err, struct slice response)
     struct api_call *c = &r->base;
     struct grpc_call *call = c->call;
     struct api *a = c->api;
-    api_slot_release(a, api_charged_tenant(call), API_NEEDS_FORWARD);
+    api_slot_release(a, api_charged_tenant(call), QUEUE_FORWARD);
     if (err == 0 && grpc_call_alive(call) && c->waiting == API_READING &&
         api_read_authorize(r) == 0) {
         replica_read_cancel(a->config.replica, &c->read);
@@ -418,7 +420,7 @@ static void api_read_on_key_lease(void *ctx, int err, struct slice response)
 /* A follower that waits for its disk cannot complete a read, but can still
  * forward renewals. So after a short wait it asks the leader too. Its own read
  * continues, because the leader may be slower, or may not know the request. */
-static bool api_read_poll_renewal(struct api_wait *w)
+static bool api_read_poll_renewal(struct waiter *w)
 {
     enum {
         OWN_READ_MS = 100,
@@ -434,11 +436,11 @@ static bool api_read_poll_renewal(struct api_wait *w)
     }
     if (api_now_ms(a) - c->requested_ms < OWN_READ_MS ||
         !replica_has_leader(a->config.replica) ||
-        a->turns.slot_counts[API_NEEDS_FORWARD] >= SLOTS_MAX ||
-        !api_slot_is_free(a, t, API_NEEDS_FORWARD)) {
+        a->slot_counts[QUEUE_FORWARD] >= SLOTS_MAX ||
+        !api_slot_is_free(a, t, QUEUE_FORWARD)) {
         return false;
     }
-    api_slot_take(a, t, API_NEEDS_FORWARD);
+    api_slot_take(a, t, QUEUE_FORWARD);
     grpc_call_ref(c->call);
     a->config.callbacks.forward_key_lease(a->config.callbacks.ctx, r->range.key,
                                           api_read_on_key_lease, r);
@@ -457,6 +459,7 @@ static struct read_call *api_read_call_new(struct grpc_call *call)
 {
     struct read_call *r = api_call_new_sized(call, sizeof *r);
     r->base.release = api_read_release;
+    list_init(&r->slices.waiter.link);
     r->ranges.parts.budget = r->base.api->config.budget;
     return r;
 }

@@ -79,12 +79,12 @@ bool api_room_has_half(const struct api *a, const struct api_tenant *t)
     return api_room_held(a, t) < api_room_allowance(a) / 2;
 }
 
-enum api_need api_room_need(struct grpc_call *call)
+enum queue_kind api_room_need(struct grpc_call *call)
 {
     api_room_take(call, 0);
     return api_room_has_half(api_of(call), api_charged_tenant(call))
-               ? API_NEEDS_MEMORY
-               : API_NEEDS_ALLOWANCE;
+               ? QUEUE_MEMORY
+               : QUEUE_ALLOWANCE;
 }
 
 bool api_room_take(struct grpc_call *call, uint64_t bytes)

@@ -39,7 +39,7 @@ void api_session_respond_header(struct api_call *c)
  * applied. */
 static void api_session_applied(struct api_call *c)
 {
-    api_call_await(c, API_NEEDS_TIME, api_session_of(c)->proceed);
+    api_call_await(c, QUEUE_READ, api_session_of(c)->proceed);
 }
 
 /* ---- the lease ---- */
@@ -192,7 +192,7 @@ static void session_entered(struct api_call *c)
     /* For an existing key, etcd reports the revision before the update. */
     s->header_revision = s->mod_revision - !s->queued;
     buf_release(&c->out.body);
-    api_call_await(c, API_NEEDS_TIME, session_go_on);
+    api_call_await(c, QUEUE_READ, session_go_on);
 }
 
 void api_session_enter(struct api_session *s,

@@ -32,7 +32,7 @@ struct api_session {
     int gone; /* ERR_* of the call if its key is deleted while it waits */
     /* Watches the preceding key and the session's key. */
     struct watch_stream *watch;
-    struct api_wait wake;
+    struct waiter wake;
     void (*proceed)(struct api_call *c); /* continuation of a proposal */
     void (*next)(struct api_session *s);
 };

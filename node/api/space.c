@@ -429,7 +429,7 @@ int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
 
 /* After an error the next tick tries again; the store reports its damage
  * itself. The result of a long count is stored immediately. */
-static bool api_space_count_slice(struct api_wait *w)
+static bool api_space_count_slice(struct waiter *w)
 {
     struct api *a = container_of(w, struct api, counting);
     bool more;

@@ -114,7 +114,6 @@ struct api_tenant *api_tenant_get(struct api *a, struct slice name,
         t->name = slice_of(t + 1, name.size);
         t->is_user = is_user;
         atomic_init(&t->refs, 1);
-        api_queues_init(t->queues);
         list_init(&t->writes.queue);
         list_init(&t->writes.in_queued);
         list_init(&t->writes.held);
@@ -195,7 +194,7 @@ static bool api_tenant_is_idle(const struct api_tenant *t)
            t->stream_count == 0 && t->writes.work == 0 &&
            list_empty(&t->writes.queue) && list_empty(&t->writes.held) &&
            t->writes.lease_count == 0 && t->writes.lag_work == 0 &&
-           t->writes.lag_bytes == 0 && api_queues_are_idle(t->queues);
+           t->writes.lag_bytes == 0 && t->slot_count == 0;
 }
 
 void api_tenants_tick(struct api *a, uint64_t now_ms)

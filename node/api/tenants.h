@@ -27,35 +27,6 @@
 struct api_call;
 struct api_stream;
 
-/* What a call waits for. */
-enum api_need {
-    API_NEEDS_TIME,
-    API_NEEDS_MEMORY,
-    /* The tenant must read its responses, or the shortage must end. */
-    API_NEEDS_ALLOWANCE,
-    API_NEEDS_WINDOW,     /* see replica_window_is_open() */
-    API_NEEDS_REVOCATION, /* an expired lease waits, and expire.c gives the
-                             turns */
-    /* The rest are slots, of which a member has a fixed number. */
-    API_NEEDS_HASHER,  /* a thread that hashes passwords */
-    API_NEEDS_FORWARD, /* a connection to the leader, for a lease */
-    API_NEEDS_QUERY,   /* a connection to each other member */
-    API_NEEDS,
-};
-
-struct api_queue {
-    struct list waits;
-    struct list link;    /* in api_turns.queues, until `waits` is found empty */
-    uint32_t rest_count; /* The tenant skips this many turns. */
-    uint32_t slot_count; /* The tenant holds this many slots. */
-};
-
-struct api_turns {
-    struct list queues[API_NEEDS];
-    uint32_t slot_counts[API_NEEDS]; /* slots that are in use */
-    uint64_t work[API_NEEDS];        /* done in the current turn */
-};
-
 struct api_tenant {
     struct slice name;
     bool is_user;
@@ -66,7 +37,7 @@ struct api_tenant {
     int64_t watch_count;
     uint32_t renewal_count;          /* unanswered, on all streams */
     uint64_t call_count, call_bytes; /* see charge.c */
-    struct api_queue queues[API_NEEDS];
+    uint32_t slot_count;             /* of all kinds */
     struct {
         /* These describe the writes that are proposed and not applied. `added`
          * is the sum of apply_shape.added, and `largest` is its highest value
@@ -116,7 +87,7 @@ struct api_writes {
     struct list tenants; /* tenants whose queue is not empty */
     uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
     bool is_running;                        /* `job` is scheduled */
-    struct api_wait job;
+    struct waiter job;
     /* The next committed entry, if api_can_apply() has weighed it. */
     struct {
         uint64_t index, memory;
@@ -261,21 +232,18 @@ int api_charge_begin(struct grpc_call *call, struct api_tenant *t);
 struct api_tenant *api_charged_tenant(struct grpc_call *call);
 
 /* ---- turns.c ---- */
-void api_queues_init(struct api_queue queues[API_NEEDS]);
-bool api_queues_are_idle(const struct api_queue queues[API_NEEDS]);
-void api_turns_init(struct api *a);
 /* Whether a read may begin now, without waiting for its turn. */
 bool api_turn_is_free(const struct api *a);
 /* Calls `begin` once in a later pass, unless `w` is removed from its list. It
  * may propose. */
-void api_turn_await(struct grpc_call *call, enum api_need need,
-                    struct api_wait *w, bool (*begin)(struct api_wait *w));
-/* The same in the queue of a given tenant. */
-void api_turn_await_as(struct api *a, struct api_tenant *t, enum api_need need,
-                       struct api_wait *w, bool (*begin)(struct api_wait *w));
-/* Calls `begin` of the next tenant's first waiter. Returns false if none waits,
- * or if that tenant rests in this pass. */
-bool api_turn_give(struct api *a, enum api_need need);
+void api_turn_await(struct grpc_call *call, enum queue_kind need,
+                    struct waiter *w, bool (*begin)(struct waiter *w));
+/* The same in the queue of a given owner. */
+void api_turn_await_as(struct api *a, uint64_t owner, enum queue_kind need,
+                       struct waiter *w, bool (*begin)(struct waiter *w));
+/* Calls `begin` of the next tenant's first waiter. Returns false if none waits.
+ */
+bool api_turn_give(struct api *a, enum queue_kind need);
 /* Passes c->proposal to the replica, deferred until the tenant's turn if the
  * window is closed. */
 void api_call_propose_in_turn(struct api_call *c);
@@ -283,18 +251,19 @@ void api_call_propose_in_turn(struct api_call *c);
 void api_turns_wake_proposals(struct api *a);
 /* Whether a slot may be taken now, without waiting for a turn. */
 bool api_slot_is_free(const struct api *a, const struct api_tenant *t,
-                      enum api_need need);
+                      enum queue_kind need);
 /* Takes a slot that is free, or for which the caller has got its turn. */
-void api_slot_take(struct api *a, struct api_tenant *t, enum api_need need);
-void api_slot_release(struct api *a, struct api_tenant *t, enum api_need need);
+void api_slot_take(struct api *a, struct api_tenant *t, enum queue_kind need);
+void api_slot_release(struct api *a, struct api_tenant *t,
+                      enum queue_kind need);
 /* Begins the reads that this pass has room for. True: more wait for time. */
 bool api_turns_give(struct api *a);
-bool api_turns_need_memory(const struct api *a);
+bool api_turns_need_memory(struct api *a);
 /* api_turn_await() for a unary call. */
-void api_call_await(struct api_call *c, enum api_need need,
+void api_call_await(struct api_call *c, enum queue_kind need,
                     void (*proceed)(struct api_call *c));
 /* Calls `proceed` now, or when it is the call's turn to take a slot. */
-void api_call_await_slot(struct api_call *c, enum api_need need,
+void api_call_await_slot(struct api_call *c, enum queue_kind need,
                          void (*proceed)(struct api_call *c));
 
 /* ---- room.c ---- */
@@ -314,7 +283,7 @@ bool api_room_take(struct grpc_call *call, uint64_t bytes);
 bool api_room_take_alone(struct grpc_call *call, uint64_t bytes);
 /* Gives back the room of a call that got no more, and tells what it has to wait
  * for: the tenant's own responses, or the end of the shortage. */
-enum api_need api_room_need(struct grpc_call *call);
+enum queue_kind api_room_need(struct grpc_call *call);
 /* Whether half of the tenant's allowance is free. */
 bool api_room_has_half(const struct api *a, const struct api_tenant *t);
 void api_room_release(struct api *a, const struct grpc_charge *charge);

@@ -103,6 +103,6 @@ void api_kv_txn(struct grpc_call *call, struct slice message)
     } else {
         struct waiting_txn *w = api_call_new_sized(call, sizeof *w);
         w->message = grpc_call_keep_message(call);
-        api_call_await(&w->base, API_NEEDS_TIME, api_txn_take_turn);
+        api_call_await(&w->base, QUEUE_READ, api_txn_take_turn);
     }
 }

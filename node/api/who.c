@@ -263,7 +263,7 @@ void api_refuse(struct api *a, struct grpc_call *call, int err)
 }
 
 struct held_call {
-    struct api_wait wait;
+    struct waiter wait;
     struct api *api;
     struct grpc_call *call;
     uint64_t began_ms;
@@ -286,7 +286,7 @@ static uint64_t api_who_wait_ms(struct api *a, const struct grpc_call *call)
 
 /* Resumes a call that was held for its token, for authentication to be enabled
  * or for the versions of the members, or ends it. */
-static bool api_who_poll_held(struct api_wait *w)
+static bool api_who_poll_held(struct waiter *w)
 {
     struct held_call *q = container_of(w, struct held_call, wait);
     struct grpc_call *call = q->call;

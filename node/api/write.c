@@ -60,7 +60,7 @@ uint64_t api_write_light_work(const struct api *a)
 
 /* ---- reservations ---- */
 
-static bool api_write_run(struct api_wait *w);
+static bool api_write_run(struct waiter *w);
 
 void api_write_wake(struct api *a)
 {
@@ -375,7 +375,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
 
 /* Advances the first writes of the tenants in turn. True: all remaining
  * writes have to wait. */
-static bool api_write_run(struct api_wait *w)
+static bool api_write_run(struct waiter *w)
 {
     struct api *a = container_of(w, struct api, writes.job);
     struct list *tenants = &a->writes.tenants;

@@ -72,24 +72,4 @@ static inline void list_move_all(struct list *to, struct list *from)
     for (struct list *it = (head)->next, *safe = it->next; it != (head); \
          it = safe, safe = it->next)
 
-/* Moves to the front the first item of the owner that follows `last`. Owners
- * take turns in the order of their addresses. */
-static inline void list_turn(struct list *head, const void *last,
-                             const void *(*owner_of)(struct list *item))
-{
-    struct list *next = head->next;
-    uintptr_t least = UINTPTR_MAX;
-    for (struct list *it = head->next; it != head; it = it->next) {
-        uintptr_t distance = (uintptr_t)owner_of(it) - (uintptr_t)last - 1;
-        if (distance < least) {
-            least = distance;
-            next = it;
-        }
-    }
-    if (next != head->next) {
-        list_remove(next);
-        list_insert(head, 0, next);
-    }
-}
-
 #endif

@@ -358,7 +358,7 @@ move_to() { # program numbers...
     }
     for issuer in 1 2; do is_accepted "$issuer"; done
     # The first login after a restart comes before the periodic survey of the members.
-    stop_node 2
+    node_stop 2
     run_member 2
     is_accepted 2
 }

@@ -169,7 +169,7 @@ const char *liveness_find_leak(const struct node *n)
     CHECK(a->tenants.call_bytes);
     CHECK(!list_empty(&a->calls) || !list_empty(&a->streams));
     CHECK(!list_empty(&a->waits) || !list_empty(&a->detached));
-    CHECK(!list_empty(&a->reads) || !list_empty(&a->slices));
+    CHECK(!fair_queue_is_idle(&a->slices));
     for (const struct list *it = a->tenants.all.next; it != &a->tenants.all;
          it = it->next) {
         const struct api_tenant *t =
@@ -180,8 +180,8 @@ const char *liveness_find_leak(const struct node *n)
         CHECK(t->writes.work || t->writes.added || t->writes.leased);
         CHECK(t->writes.lease_count);
     }
-    for (size_t i = 0; i < API_NEEDS; i++) {
-        CHECK(a->turns.slot_counts[i]);
+    for (size_t i = 0; i < QUEUE_INPUT; i++) {
+        CHECK(a->slot_counts[i] || !fair_queue_is_idle(&a->queues[i]));
     }
     return NULL;
 #undef CHECK

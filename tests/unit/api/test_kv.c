@@ -216,7 +216,7 @@ static void range_in_slices(void **state)
                    "etcdserver: mvcc: required revision has been compacted");
         }
         call_end(&c);
-        assert_true(list_empty(&fake.api->reads));
+        assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
     }
 }
 
@@ -253,7 +253,7 @@ static void range_newest_and_compaction(void **state)
     assert_int_equal(
         mvcc_put(fake.store.mvcc, slice_str("kz"), slice_str("v"), 0, NULL), 0);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    while (!list_empty(&fake.api->reads)) {
+    while (!fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE])) {
         api_later_fire(fake.api);
     }
     expect(&c, GRPC_OK, "");

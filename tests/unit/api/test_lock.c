@@ -11,8 +11,8 @@ static void grant(int64_t id)
 
 static bool has_jobs(void)
 {
-    return !list_empty(&fake.api->slices) ||
-           !list_empty(&fake.api->turns.queues[API_NEEDS_TIME]);
+    return !fair_queue_is_idle(&fake.api->slices) ||
+           !fair_queue_is_idle(&fake.api->queues[QUEUE_READ]);
 }
 
 /* Runs until no proposal, read or job is left. */

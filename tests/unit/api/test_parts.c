@@ -34,7 +34,7 @@ static void begin(struct grpc_call *c)
 static void finish(struct grpc_call *c)
 {
     while (!c->finished) {
-        assert_false(list_empty(&fake.api->reads));
+        assert_false(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
         api_later_fire(fake.api);
     }
 }
@@ -84,7 +84,7 @@ static void a_client_that_leaves(void **state)
     struct grpc_call c;
     begin(&c);
     call_end(&c);
-    assert_true(list_empty(&fake.api->reads));
+    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
 }
 
 /* After a compaction the range starts again, and the answer has no data of the

@@ -61,7 +61,7 @@ static void run_work(struct grpc_call *c)
 
 static void run_slices(struct grpc_call *c)
 {
-    while (c->work || !list_empty(&fake.api->reads)) {
+    while (c->work || !fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE])) {
         assert_false(c->finished);
         if (c->work) {
             run_work(c);
@@ -132,13 +132,13 @@ static void stream_waits_for_its_reader(void **state)
     c.queued = API_STREAM_QUEUE_BYTES + 1;
     call_pb(&c, &q);
     assert_int_equal(c.count, 1);
-    assert_true(list_empty(&fake.api->reads));
+    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
     assert_non_null(c.resume);
     put_one("kk");
     c.resume(&c);
     api_later_fire(fake.api);
     assert_int_equal(c.count, 2);
-    assert_true(list_empty(&fake.api->reads));
+    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
     /* The revision is compacted while the client does not read, after data was
      * sent. */
     compact_all();
@@ -236,7 +236,7 @@ static void offloaded_to_a_slow_reader(void **state)
     assert_int_equal(c.count, 1);
     assert_null(c.work);
     assert_non_null(c.resume);
-    assert_true(list_empty(&fake.api->reads));
+    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
     c.resume(&c);
     api_later_fire(fake.api);
     run_work(&c);
@@ -269,7 +269,7 @@ static void offloaded_and_gone(void **state)
         c.method->on_end(&c);
         run_work(&c);
         assert_null(c.work);
-        assert_true(list_empty(&fake.api->reads));
+        assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
         buf_release(&c.sent);
         arena_release(&c.arena);
     }

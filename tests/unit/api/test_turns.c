@@ -120,43 +120,17 @@ static void lists_of_leases_wait_for_memory_in_turns(void **state)
     check_work_of_list("/etcdserverpb.Lease/LeaseLeases", &q);
 }
 
-/* Each list counts as the work of three passes. */
-static void passes_without_reads_follow_a_long_step(void **state)
-{
-    enum { LEASES = 3 * ADMIT_PASS_WORK / MVCC_ROW_WORK, LISTS = 3 };
-    Pb__LeaseLeasesRequest q = PB__LEASE_LEASES_REQUEST__INIT;
-    budget.share = 1 << 30;
-    for (int i = 1; i <= LEASES; i++) {
-        assert_int_equal(lease_grant(fake.lessor, i, 60, 0, &(int64_t){0}), 0);
-    }
-    for (int i = 0; i < LISTS; i++) {
-        send_from(&calls[i], "a", "/etcdserverpb.Lease/LeaseLeases", &q);
-    }
-    for (int i = 1; i < LISTS; i++) {
-        int passes = 0;
-        while (!calls[i].finished && passes++ < 10) {
-            api_later_fire(fake.api);
-        }
-        assert_in_range(passes, 3, 4);
-    }
-    assert_int_equal(count_finished(GRPC_OK), LISTS);
-    for (int i = 0; i < LISTS; i++) {
-        call_end(&calls[i]);
-    }
-}
-
 static void a_renewal_precedes_the_reads_of_its_tenant(void **state)
 {
     static const char path[] = "/etcdserverpb.KV/Range";
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.key = data_of("lock");
     q.serializable = true;
-    /* While any tenant has a queue, new reads wait for their turn. */
-    struct api_wait first = {0};
+    /* While any call is queued, new reads wait for their turn. */
+    struct waiter first = {0};
     call_init(&calls[0], path);
     assert_true(api_intercept(fake.api, &calls[0]));
-    api_turn_await(&calls[0], API_NEEDS_TIME, &first, NULL);
-    list_remove(&first.link);
+    api_turn_await(&calls[0], QUEUE_READ, &first, NULL);
     for (int i = 1; i < CALLS; i++) {
         call_init(&calls[i], path);
         calls[i].address = "a";
@@ -164,7 +138,8 @@ static void a_renewal_precedes_the_reads_of_its_tenant(void **state)
         calls[i].metadata[1] = "1";
         call_pb(&calls[i], &q);
     }
-    assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+    list_remove(&first.link);
+    assert_true(api_turn_give(fake.api, QUEUE_READ));
     assert_int_equal(count_finished(GRPC_OK), 1);
     assert_true(calls[CALLS - 1].finished);
     end_calls();
@@ -455,30 +430,28 @@ static void a_view_of_many_ranges_examines_few_keys(void **state)
     call_end(&c);
 }
 
-static bool spend_a_pass(struct api_wait *w)
+static bool spend_a_pass(struct waiter *w)
 {
     api_room_spend(fake.api, ADMIT_PASS_WORK);
     return true;
 }
 
-static bool spend_nothing(struct api_wait *w)
+static bool spend_nothing(struct waiter *w)
 {
     return true;
 }
 
 static void a_turn_has_room_for_many_small_reads(void **state)
 {
-    struct api_wait heavy[3], light[CALLS];
-    struct api_tenant *a = api_tenant_get(fake.api, slice_str("a"), false);
-    struct api_tenant *b = api_tenant_get(fake.api, slice_str("b"), false);
+    struct waiter heavy[3], light[CALLS];
     for (int i = 0; i < 3 + CALLS; i++) {
-        struct api_wait *w = i < 3 ? &heavy[i] : &light[i - 3];
+        struct waiter *w = i < 3 ? &heavy[i] : &light[i - 3];
         list_init(&w->link);
-        api_turn_await_as(fake.api, i < 3 ? a : b, API_NEEDS_TIME, w,
+        api_turn_await_as(fake.api, i < 3, QUEUE_READ, w,
                           i < 3 ? spend_a_pass : spend_nothing);
     }
     for (int i = 0; i < 1 + CALLS; i++) {
-        assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+        assert_true(api_turn_give(fake.api, QUEUE_READ));
     }
     assert_true(list_empty(&light[CALLS - 1].link));
     assert_false(list_empty(&heavy[1].link));
@@ -487,16 +460,14 @@ static void a_turn_has_room_for_many_small_reads(void **state)
 
 static void reads_that_waited_for_memory_leave_time_for_others(void **state)
 {
-    struct api_wait heavy, light[CALLS];
-    struct api_tenant *t = api_tenant_get(fake.api, slice_str("a"), false);
+    struct waiter heavy, light[CALLS];
     /* Only a node with a loop limits its passes. */
     assert_int_equal(loop_new(&fake.api->config.loop), 0);
     list_init(&heavy.link);
-    api_turn_await_as(fake.api, t, API_NEEDS_MEMORY, &heavy, spend_a_pass);
+    api_turn_await_as(fake.api, 0, QUEUE_MEMORY, &heavy, spend_a_pass);
     for (int i = 0; i < CALLS; i++) {
         list_init(&light[i].link);
-        api_turn_await_as(fake.api, t, API_NEEDS_TIME, &light[i],
-                          spend_nothing);
+        api_turn_await_as(fake.api, 0, QUEUE_READ, &light[i], spend_nothing);
     }
     assert_false(api_turns_give(fake.api));
     loop_free(fake.api->config.loop);
@@ -563,7 +534,7 @@ static void put_large_values(void)
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
 }
 
-static bool take_the_free_memory(struct api_wait *w)
+static bool take_the_free_memory(struct waiter *w)
 {
     budget.begun += budget.share + 1;
     return true;
@@ -574,7 +545,7 @@ static bool take_the_free_memory(struct api_wait *w)
 static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
 {
     struct grpc_call large, first;
-    struct api_wait other;
+    struct waiter other;
     Pb__RangeRequest q = small_keys();
     put_large_values();
     put_small_keys("s/", 20 * APPLY_STEP_KEYS);
@@ -583,13 +554,13 @@ static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
     q.range_end = data_of("m");
     budget.begun += budget.share + 1;
     send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
-    while (api_turn_give(fake.api, API_NEEDS_TIME)) {
+    while (api_turn_give(fake.api, QUEUE_READ)) {
     }
     assert_true(api_turns_need_memory(fake.api));
 
     budget.begun -= budget.share + 1;
     list_init(&other.link);
-    api_turn_await(&first, API_NEEDS_TIME, &other, take_the_free_memory);
+    api_turn_await(&first, QUEUE_READ, &other, take_the_free_memory);
     for (int i = 0; i < CALLS; i++) {
         api_later_fire(fake.api);
     }
@@ -741,12 +712,12 @@ static void check_unfinished_small_reads(const char *path)
         send_from(&calls[i], "a", path, &q);
     }
     for (int i = 0; i < READS; i++) {
-        assert_true(api_turn_give(fake.api, API_NEEDS_TIME));
+        assert_true(api_turn_give(fake.api, QUEUE_READ));
     }
     assert_int_equal(count_finished(GRPC_OK), 0);
     assert_int_equal(budget.begun, 0);
     assert_true(fake.api->tenants.call_bytes >= READS * BYTES);
-    while (api_turn_give(fake.api, API_NEEDS_TIME)) {
+    while (api_turn_give(fake.api, QUEUE_READ)) {
     }
     assert_int_equal(count_finished(GRPC_OK), READS);
     for (int i = 0; i < READS; i++) {
@@ -856,9 +827,9 @@ static void a_view_expires_while_its_read_is_queued(void **state)
     api_later_fire(fake.api);
     q = small_keys();
     send_from(&calls[0], "a", "/etcdserverpb.KV/Range", &q);
-    struct list *sorted = fake.api->reads.next;
-    list_remove(sorted);
-    list_append(&fake.api->reads, sorted);
+    struct fair_queue *reads = &fake.api->queues[QUEUE_SLICE];
+    struct waiter *sorted = fair_queue_take(reads, 0);
+    fair_queue_add(reads, sorted->owner, sorted, 0);
     tick(ADMIT_PATIENCE_MS);
     budget.share = 1 << 30;
     budget.views_expire = true;
@@ -1015,14 +986,14 @@ static void forwarded_renewals_take_turns(void **state)
     }
     /* The second tenant does not wait for the first one's slots. */
     api_later_fire(fake.api);
-    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS + 8);
-    assert_int_equal(fake.forwarded, CALLS - 1 + 7);
+    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS + 4);
+    assert_int_equal(fake.forwarded, CALLS - 1 + 3);
     for (int i = 0; i < fake.forwarded_count; i++) {
         fake_renewed(i, 0, 1);
         api_later_fire(fake.api);
-        assert_true(i != 9 || fake.forwarded == CALLS - 1 + 8);
+        assert_true(i != 5 || fake.forwarded == CALLS - 1 + 4);
         assert_in_range(fake.forwarded_count - i - 1, 0,
-                        ADMIT_FORWARD_SLOTS + 8);
+                        ADMIT_FORWARD_SLOTS + 4);
     }
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(calls[i].count, 10);
@@ -1103,7 +1074,9 @@ static void pass_ttl(void *ctx, int64_t lease,
     passed.contexts[passed.count++] = done_ctx;
 }
 
-/* ADMIT_QUERY_SLOTS slots are free. The second tenant asks last. */
+enum { FREE_SLOTS = 2 };
+
+/* The second tenant asks last. */
 static void check_passed_requests(const char *path, const void *request)
 {
     memset(&passed, 0, sizeof passed);
@@ -1112,11 +1085,11 @@ static void check_passed_requests(const char *path, const void *request)
     }
     confirm_reads(0);
     for (int i = 0; i < CALLS; i++) {
-        assert_in_range(passed.count - i, 1, ADMIT_QUERY_SLOTS);
+        assert_in_range(passed.count - i, 1, FREE_SLOTS);
         passed.on_ttl(passed.contexts[i], ERR_LEASE_NOT_FOUND, NULL);
         api_later_fire(fake.api);
     }
-    assert_ptr_equal(passed.contexts[ADMIT_QUERY_SLOTS + 1],
+    assert_ptr_equal(passed.contexts[FREE_SLOTS + 1],
                      grpc_call_ctx(&calls[CALLS - 1]));
     assert_int_equal(count_finished(GRPC_OK), CALLS);
     end_calls();
@@ -1129,8 +1102,8 @@ static void forwarded_times_to_live_take_turns(void **state)
     fake.status.role = RAFT_FOLLOWER;
     fake.api->config.callbacks.forward_timetolive = pass_ttl;
     struct api_tenant *others = api_tenant_get(fake.api, slice_str("c"), false);
-    for (int i = 0; i < ADMIT_FORWARD_SLOTS * 5 / 4 - ADMIT_QUERY_SLOTS; i++) {
-        api_slot_take(fake.api, others, API_NEEDS_FORWARD);
+    for (int i = 0; i < ADMIT_FORWARD_SLOTS * 5 / 4 - FREE_SLOTS; i++) {
+        api_slot_take(fake.api, others, QUEUE_FORWARD);
     }
     check_passed_requests("/etcdserverpb.Lease/LeaseTimeToLive", &q);
 }
@@ -1411,7 +1384,6 @@ int main(void)
         TEST(leaders_wait_for_memory_in_turns),
         TEST(the_keys_of_a_lease_wait_for_memory_in_turns),
         TEST(lists_of_leases_wait_for_memory_in_turns),
-        TEST(passes_without_reads_follow_a_long_step),
         TEST(a_renewal_precedes_the_reads_of_its_tenant),
         TEST(a_deposed_leader_asks_its_successor_about_a_lease),
         TEST(open_calls_are_limited_for_each_tenant),

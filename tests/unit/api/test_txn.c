@@ -143,7 +143,7 @@ static void long_reads_begin_again(void **state)
         }
         call_end(&c);
     }
-    assert_true(list_empty(&fake.api->reads));
+    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
 }
 
 /* Comparisons of ranges are made in slices, too. Errors are returned before
