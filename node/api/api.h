@@ -163,9 +163,8 @@ void api_get_limit_stats(struct api *a, struct api_limit_stats *ret);
 
 /* For grpc_server_config.on_handled, at the end of every call. */
 void api_ended(struct api *a, struct grpc_call *call, enum grpc_code code);
-/* These functions implement may_copy, on_grown and on_released of
+/* These functions implement on_grown and on_released of
  * grpc_server_config. */
-bool api_may_copy(struct grpc_call *call, size_t bytes);
 void api_grown(struct grpc_call *call);
 void api_released(struct api *a, const struct grpc_charge *charge);
 /* False: the next committed entry has to wait for memory that responses hold.

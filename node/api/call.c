@@ -311,7 +311,10 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c))
 {
     int err = api_call_prepare(c->api, &c->proposal, field, message, c->call);
-    if (err == 0 && !api_lag_admits_entry(c, message.size)) {
+    if (err == 0 && c->api->writes.gate.peer_flush_lag &&
+        !write_gate_admit_entry(&c->api->writes.gate, c->api->config.budget,
+                                &api_charged_tenant(c->call)->writes.load,
+                                message.size + sizeof(struct raft_entry))) {
         bytes_unref(c->proposal.data);
         c->proposal.data = NULL;
         err = API_TOO_MANY_REQUESTS;

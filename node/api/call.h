@@ -143,9 +143,6 @@ int api_authorize_read(struct api *a, const struct grpc_call *call,
 /* The user of an HTTP request's token, borrowed until the next entry is
  * applied. Empty: there is none, or auth is off. */
 struct slice api_user_of_token(struct api *a, const char *token);
-/* Returns how many HTTP requests of a tenant may wait before they become calls,
- * or 0 if there is no limit. */
-uint64_t api_waiting_requests_max(const struct api *a);
 
 enum api_proof {
     API_PROOF_NONE,

@@ -55,7 +55,7 @@ static struct api_revoke *expire_free_slot(struct api *a)
         work += r->busy ? r->work : 0;
         slot = slot || r->busy ? slot : r;
     }
-    return work <= a->config.write_work_max / 16 ? slot : NULL;
+    return work <= a->writes.gate.limit / 16 ? slot : NULL;
 }
 
 /* A lease that has waited may be gone, or a change of leader may have restarted

@@ -408,7 +408,7 @@ static inline bool
 api_stream_takes_events(struct api_stream *s,
                         void (*drained)(struct grpc_call *call))
 {
-    bool has_room = unread_has_room(s->api->config.budget);
+    bool has_room = memory_pressure(s->api->config.budget) == PRESSURE_NONE;
     if (grpc_call_queued(s->call) <=
         (has_room ? API_WATCH_QUEUE_BYTES : ADMIT_TINY_BYTES)) {
         return true;

@@ -263,7 +263,7 @@ static void keepalive_drained(struct grpc_call *call);
 static void keepalive_control_flow(struct api_stream *s)
 {
     struct keepalive *ka = s->state;
-    size_t most = unread_has_room(s->api->config.budget)
+    size_t most = memory_pressure(s->api->config.budget) == PRESSURE_NONE
                       ? API_KEEPALIVE_UNREAD_BYTES
                       : ADMIT_TINY_BYTES;
     bool is_unread = grpc_call_queued(s->call) > most;

@@ -87,7 +87,7 @@ void api_later_fire(void *ctx)
     fair_queue_run_slice(&a->slices, false, api_now_ms(a));
     fair_queue_run_slice(&a->offloads, false, api_now_ms(a));
     more |= fair_queue_peek(&a->slices) || fair_queue_peek(&a->offloads);
-    bool has_room = unread_has_room(a->config.budget);
+    bool has_room = memory_pressure(a->config.budget) == PRESSURE_NONE;
     /* A loop without pauses would delay the small requests of other tenants. */
     bool is_paced = a->room && a->pressure == API_CROWDED;
     api_continue_long_reads(a, has_room, is_paced);

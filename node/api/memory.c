@@ -25,7 +25,8 @@ uint64_t api_entry_memory_max(const struct api *a)
     }
     /* Asking for most of the memory makes a large process return what it has
      * freed. */
-    int64_t bytes = u->measure(5 * u->share) + memory_unread(u) + u->begun +
+    int64_t bytes = u->measure(5 * u->share) + memory_unread(u) +
+                    u->bytes[MEMORY_READS] +
                     (int64_t)mvcc_flushing_bytes(*a->mvcc);
     /* Watches and connections leave an eighth, including the reserve. */
     return (uint64_t)(bytes > u->share ? bytes : u->share);
@@ -108,6 +109,6 @@ bool api_can_apply(struct api *a)
     a->writes.next.index = is_at_risk ? a->writes.next.index : 0;
     api_memory_promise(a, 0);
     return a->writes.next.memory <= ADMIT_LARGE_BYTES ||
-           (!unread_is_critical(u) &&
+           (memory_pressure(u) != PRESSURE_HARD &&
             (!must_flush || memory_reclaim(u, u->share) >= u->share));
 }

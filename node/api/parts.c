@@ -70,7 +70,8 @@ int api_parts_add(struct api_parts *p, struct buf *body)
 int api_parts_count(struct api_parts *p, size_t other_bytes)
 {
     size_t bytes = p->size + other_bytes;
-    unread_count_read(p->budget, (int64_t)bytes - (int64_t)p->unread_bytes);
+    memory_count(p->budget, MEMORY_READS,
+                 (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
     return bytes > ADMIT_LARGE_BYTES && memory_for_responses(p->budget) < 0 &&
                    (memory_is_strict(p->budget) ||
@@ -84,7 +85,7 @@ int api_parts_charge(struct api_parts *p, struct grpc_call *call,
 {
     size_t more =
         p->unread_bytes > *charged_bytes ? p->unread_bytes - *charged_bytes : 0;
-    unread_count_read(p->budget, -(int64_t)p->unread_bytes);
+    memory_count(p->budget, MEMORY_READS, -(int64_t)p->unread_bytes);
     p->unread_bytes = 0;
     *charged_bytes += more;
     return more ? api_charge(call, more) : 0;
@@ -160,6 +161,6 @@ void api_parts_release(struct api_parts *p)
         bytes_unref(p->items[i]);
     }
     free(p->items);
-    unread_count_read(p->budget, -(int64_t)p->unread_bytes);
+    memory_count(p->budget, MEMORY_READS, -(int64_t)p->unread_bytes);
     *p = (struct api_parts){.budget = p->budget};
 }

@@ -3,8 +3,9 @@
 #define API_PARTS_H
 
 #include "apply/apply.h"
-#include "base/admission/memory.h"
 #include "grpc/grpc.h"
+
+struct memory_budget;
 
 struct api;
 

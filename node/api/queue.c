@@ -59,7 +59,7 @@ int api_session_find(struct api *a, struct slice prefix, int64_t max,
     uint8_t *end = mem_alloc(prefix.size);
     struct mvcc_range range = {
         .key = prefix, .end = api_queue_end_of(prefix, end), .keys_only = true};
-    uint64_t limit = api_is_strict(a) ? a->config.write_work_max : UINT64_MAX;
+    uint64_t limit = api_is_strict(a) ? a->writes.gate.limit : UINT64_MAX;
     struct queue_search l = {.max = max,
                              .oldest = oldest,
                              .key = BUF_INIT(SIZE_MAX),

@@ -252,8 +252,8 @@ static bool api_range_stream_work(struct grpc_call *call, void *ctx)
 static void range_stream_set_paused(struct range_stream *s, bool is_paused)
 {
     int64_t bytes = is_paused ? (int64_t)s->parts.unread_bytes : 0;
-    unread_count_used(s->parts.budget, bytes - s->paused_bytes);
-    unread_count_read(s->parts.budget, s->paused_bytes - bytes);
+    memory_count(s->parts.budget, MEMORY_OUTPUT, bytes - s->paused_bytes);
+    memory_count(s->parts.budget, MEMORY_READS, s->paused_bytes - bytes);
     s->paused_bytes = bytes;
 }
 

@@ -8,16 +8,6 @@
  */
 #include "internal.h"
 
-enum {
-    /* An allowance is this fraction of what is left below the ceiling. */
-    ALLOWANCE_DIVISOR = 8,
-    HTTP_BYTES_PER_MS = 1000,
-    COPY_BURST_MS = 1000,
-    /* A copy may be this many times the largest request, which covers any
-       message of a RangeStream. */
-    COPY_REQUESTS_MAX = 4,
-};
-
 /* ---- work ---- */
 
 static uint64_t api_room_work_with(const struct api *a,
@@ -60,29 +50,24 @@ bool api_room_in_pass(const struct api *a)
 
 /* ---- allowances ---- */
 
-static uint64_t api_room_allowance(const struct api *a)
-{
-    int64_t share = memory_for_responses(a->config.budget) / ALLOWANCE_DIVISOR;
-    return share > ADMIT_LARGE_BYTES ? (uint64_t)share : ADMIT_LARGE_BYTES;
-}
-
-static uint64_t api_room_held(const struct api *a, const struct api_tenant *t)
-{
-    uint64_t now_ms = api_now_ms(a);
-    uint64_t left_ms =
-        t->http_until_ms > now_ms ? t->http_until_ms - now_ms : 0;
-    return t->response_bytes + left_ms * HTTP_BYTES_PER_MS;
-}
-
 bool api_room_has_half(const struct api *a, const struct api_tenant *t)
 {
-    return api_room_held(a, t) < api_room_allowance(a) / 2;
+    return t->response_bytes < memory_allowance(a->config.budget) / 2;
+}
+
+/* A response over HTTP may still be unread when its call is released. */
+static bool api_awaits_http_clients(struct grpc_call *call)
+{
+    return grpc_call_is_local(call) &&
+           !account_allows_http_output(api_of(call)->config.budget,
+                                       grpc_call_charge(call)->owner);
 }
 
 enum queue_kind api_room_need(struct grpc_call *call)
 {
     api_room_take(call, 0);
-    return api_room_has_half(api_of(call), api_charged_tenant(call))
+    return api_room_has_half(api_of(call), api_charged_tenant(call)) &&
+                   !api_awaits_http_clients(call)
                ? QUEUE_MEMORY
                : QUEUE_ALLOWANCE;
 }
@@ -92,12 +77,13 @@ bool api_room_take(struct grpc_call *call, uint64_t bytes)
     struct api *a = api_of(call);
     struct grpc_charge *charge = grpc_call_charge(call);
     struct api_tenant *t = charge->account;
-    const struct memory_budget *u = a->config.budget;
+    struct memory_budget *u = a->config.budget;
     if (bytes == 0 || memory_admits_read(u) ||
         (bytes <= ADMIT_SMALL_BYTES && memory_for_responses(u) > 0)) {
         bytes = 0;
-    } else if (api_room_held(a, t) - charge->response_bytes + bytes >
-               api_room_allowance(a)) {
+    } else if (t->response_bytes - charge->response_bytes + bytes >
+                   memory_allowance(u) ||
+               api_awaits_http_clients(call)) {
         a->passes.is_short = true;
         return false;
     }
@@ -110,7 +96,7 @@ bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
 {
     struct api *a = api_of(call);
     const struct grpc_charge *charge = grpc_call_charge(call);
-    uint64_t half = api_room_allowance(a) / 2;
+    uint64_t half = memory_allowance(a->config.budget) / 2;
     /* The allowance varies, so a read that has begun keeps what it has. */
     if (charge->response_bytes > half && charge->response_bytes >= bytes) {
         return true;
@@ -118,69 +104,29 @@ bool api_room_take_alone(struct grpc_call *call, uint64_t bytes)
     return api_room_take(call, bytes > half ? bytes : half + 1);
 }
 
-static void api_room_count_http(const struct api *a, uint64_t *until_ms,
-                                uint64_t bytes)
-{
-    uint64_t now_ms = api_now_ms(a);
-    *until_ms =
-        (*until_ms > now_ms ? *until_ms : now_ms) + bytes / HTTP_BYTES_PER_MS;
-}
-
-/* Copies have a rate of their own, so that a tenant's reads and its streams
- * cannot starve each other. */
-bool api_may_copy(struct grpc_call *call, size_t bytes)
-{
-    const struct api *a = api_of(call);
-    struct api_tenant *t = api_charged_tenant(call);
-    if (t->copies_until_ms > api_now_ms(a) + COPY_BURST_MS ||
-        (bytes > ADMIT_LARGE_BYTES &&
-         bytes / COPY_REQUESTS_MAX > a->config.request_bytes_max)) {
-        return false;
-    }
-    api_room_count_http(a, &t->copies_until_ms, bytes);
-    return true;
-}
-
-/* Over HTTP, a response may still be unread when its call is released. So while
- * memory is tight, its part of the allowance returns gradually. */
 void api_room_release(struct api *a, const struct grpc_charge *charge)
 {
     struct api_tenant *t = charge->account;
-    if (charge->response_bytes == 0) {
-        return;
+    if (charge->response_bytes) {
+        assert(t->response_bytes >= charge->response_bytes);
+        t->response_bytes -= charge->response_bytes;
+        api_write_wake(a);
     }
-    t->response_bytes -= charge->response_bytes;
-    const struct memory_budget *u = a->config.budget;
-    if (unread_is_tight(u) || memory_for_responses(u) <= 0) {
-        api_room_count_http(a, &t->http_until_ms,
-                            charge->local_bytes < charge->response_bytes
-                                ? charge->local_bytes
-                                : charge->response_bytes);
-    }
-    api_write_wake(a);
 }
 
 /* ---- passes ---- */
 
-/* Reports the memory that is not responses, if it has changed much. */
+/* The store and the watch hub count their own memory. */
 static void api_room_report(struct api *a, const struct watch_stats *watches)
 {
+    struct memory_budget *b = a->config.budget;
     int64_t delta = *a->mvcc ? (int64_t)mvcc_delta_bytes(*a->mvcc) : 0;
-    /* A slow flush alone must not make requests fail. */
-    int64_t most = a->config.budget->share;
-    bool is_short = delta >= most / 4 && delta && !api_is_strict(a) &&
-                    mvcc_flushing_bytes(*a->mvcc) &&
-                    unread_is_full(a->config.budget);
-    api_lag_set_own(a, most && (delta >= most || is_short));
-    int64_t bytes =
-        (delta < most ? delta : most) +
-        (int64_t)(a->tenants.call_bytes + watch_memory_bytes(watches));
-    int64_t more = bytes - a->passes.reported_bytes;
-    if (more > ADMIT_SMALL_BYTES || more < -ADMIT_SMALL_BYTES) {
-        a->passes.reported_bytes = bytes;
-        unread_count_others(a->config.budget, more);
-        api_write_wake(a);
-    }
+    atomic_store_explicit(&b->bytes[MEMORY_STORE], delta, memory_order_relaxed);
+    atomic_store_explicit(&b->bytes[MEMORY_WATCHES],
+                          (int64_t)watch_memory_bytes(watches),
+                          memory_order_relaxed);
+    api_lag_set_own(a, delta && write_gate_store_lags(
+                                    b, mvcc_flushing_bytes(*a->mvcc) > 0));
 }
 
 void api_room_end_pass(struct pass_hook *h)

@@ -8,7 +8,6 @@
 #include "internal.h"
 
 enum {
-    SWEEP_MS = 10000,
     QUOTED_BYTES_MAX = 100,
     /* With its gRPC code, the text must fit into a cancel_reason. */
     WATCH_NAME_BYTES_MAX = 16,
@@ -17,10 +16,6 @@ enum {
     MEMORY_PER_WATCH = 16 << 10,
     MEMORY_PER_LEASE = 2 << 10,
     MEMORY_PER_CONNECTION = 256 << 10,
-    /* A user's waiting requests and connections together stay below the
-       connection limit of an HTTPS port. */
-    MEMORY_PER_WAITING_REQUEST = 1 << 20,
-    WAITING_REQUESTS_MAX = 8192,
 };
 
 /* ---- the table ---- */
@@ -55,12 +50,6 @@ static int64_t api_tenant_default(const struct api *a, int64_t count,
     return !limits_exist(a->tenants.limits)   ? 0
            : affordable && affordable < count ? affordable
                                               : count;
-}
-
-uint64_t api_waiting_requests_max(const struct api *a)
-{
-    return (uint64_t)api_tenant_default(a, WAITING_REQUESTS_MAX,
-                                        MEMORY_PER_WAITING_REQUEST);
 }
 
 struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
@@ -114,8 +103,6 @@ struct api_tenant *api_tenant_get(struct api *a, struct slice name,
         t->name = slice_of(t + 1, name.size);
         t->is_user = is_user;
         atomic_init(&t->refs, 1);
-        list_init(&t->writes.queue);
-        list_init(&t->writes.in_queued);
         list_init(&t->writes.held);
         table_add(&a->tenants.by_name, &t->link, table_hash(name));
         list_append(&a->tenants.all, &t->in_all);
@@ -140,7 +127,7 @@ void api_tenants_init(struct api *a)
     all->book = limits_book(all->limits);
     api_tenants_follow_limits(a);
     list_init(&all->all);
-    list_init(&a->writes.tenants);
+    a->writes.gate.limit = a->config.write_work_max;
     list_init(&a->counting.link);
     buf_init(&all->refusal, SIZE_MAX);
     api_compactor_init(&all->compactor, API_COMPACT_PERIODIC,
@@ -159,7 +146,9 @@ void api_tenants_release(struct api *a)
 {
     list_each(it, next, &a->tenants.all)
     {
-        api_tenant_unref(container_of(it, struct api_tenant, in_all));
+        struct api_tenant *t = container_of(it, struct api_tenant, in_all);
+        account_release(&t->calls, MEMORY_CALLS);
+        api_tenant_unref(t);
     }
     table_release(&a->tenants.by_name);
     buf_release(&a->tenants.refusal);
@@ -191,22 +180,23 @@ static void api_tenants_check_shares(struct api *a)
 static bool api_tenant_is_idle(const struct api_tenant *t)
 {
     return atomic_load(&t->refs) == 1 && t->call_count == 0 &&
-           t->stream_count == 0 && t->writes.work == 0 &&
-           list_empty(&t->writes.queue) && list_empty(&t->writes.held) &&
-           t->writes.lease_count == 0 && t->writes.lag_work == 0 &&
-           t->writes.lag_bytes == 0 && t->slot_count == 0;
+           t->stream_count == 0 && t->writes.load.work == 0 &&
+           list_empty(&t->writes.held) && t->writes.lease_count == 0 &&
+           t->writes.load.lag_work == 0 && t->writes.load.lag_bytes == 0 &&
+           t->slot_count == 0;
 }
 
 void api_tenants_tick(struct api *a, uint64_t now_ms)
 {
     struct api_tenants *all = &a->tenants;
     if (now_ms >= all->sweep_ms) {
-        all->sweep_ms = now_ms + SWEEP_MS;
+        all->sweep_ms = now_ms + ADMIT_IDLE_TENANT_MS;
         api_reserved_tick(a);
         list_each(it, next, &all->all)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);
-            if (api_tenant_is_idle(t)) {
+            if (api_tenant_is_idle(t) &&
+                !fair_queue_of(&a->queues[QUEUE_WRITE], t->link.hash)) {
                 table_remove(&all->by_name, &t->link);
                 list_remove(&t->in_all);
                 api_tenant_unref(t);
@@ -275,7 +265,6 @@ struct api_connection {
     struct api_tenant *tenant;
     uint64_t auth_revision;
     uint64_t token_hash;
-    bool is_shared; /* The connection has had several users. */
 };
 
 static void api_connection_release(struct grpc_conn_state *state)
@@ -315,8 +304,6 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     }
     atomic_fetch_add(&t->refs, 1);
     if (c) {
-        now.is_shared =
-            c->is_shared || (c->tenant != t && c->tenant->is_user && is_user);
         api_tenant_unref(c->tenant);
     } else {
         c = mem_alloc(sizeof *c);
@@ -325,8 +312,7 @@ static struct api_tenant *api_tenant_identify(struct api *a,
     *c = now;
     c->base.release = api_connection_release;
     c->tenant = t;
-    /* Shared connections have a common owner, which is no tenant. */
-    grpc_call_set_conn_owner(call, c->is_shared ? (const void *)a : t);
+    grpc_call_set_conn_owner(call, t->link.hash);
     return t;
 }
 

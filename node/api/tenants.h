@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 
 #include "api.h"
+#include "base/admission/write_gate.h"
 #include "base/table.h"
 #include "compactor.h"
 #include "later.h"
@@ -37,25 +38,19 @@ struct api_tenant {
     int64_t watch_count;
     uint32_t renewal_count;          /* unanswered, on all streams */
     uint64_t call_count, call_bytes; /* see charge.c */
+    struct memory_holder calls;      /* follows `call_bytes` in steps */
     uint32_t slot_count;             /* of all kinds */
     struct {
         /* These describe the writes that are proposed and not applied. `added`
          * is the sum of apply_shape.added, and `largest` is its highest value
          * since no write was pending. */
-        uint64_t work, added, largest;
-        uint64_t lag_work;            /* admitted during the lagging flush */
-        uint64_t lag_bytes;           /* see api_lag_admits_entry() */
-        uint64_t leased;              /* the sum of apply_shape.leased */
-        struct list queue, in_queued; /* the link in api_writes.tenants */
+        struct write_load load;
+        uint64_t added, largest;
+        uint64_t leased;  /* the sum of apply_shape.leased */
         struct list held; /* These wait for a flush or memory, oldest first. */
         int64_t lease_count; /* proposed grants */
     } writes;
-    /* Of its allowance, its open calls have `response_bytes`, and responses
-     * over HTTP have a part that is returned by `http_until_ms`. */
-    uint64_t response_bytes, http_until_ms;
-    /* The copies that api_may_copy() has granted use up its rate until this
-     * time. */
-    uint64_t copies_until_ms;
+    uint64_t response_bytes; /* the used part of its allowance */
     struct table_link link;
     struct list in_all;
 };
@@ -81,12 +76,12 @@ struct api_reserved {
 };
 
 struct api_writes {
+    struct write_gate gate;
     /* These are sums of api_reserved over all tenants. */
-    uint64_t work, memory;
+    uint64_t memory;
     int64_t space;
-    struct list tenants; /* tenants whose queue is not empty */
-    uint64_t own_flush_lag, peer_flush_lag; /* see api_flush_lag() */
-    bool is_running;                        /* `job` is scheduled */
+    bool has_flushed; /* The held writes may try again. */
+    bool is_running;  /* `job` is scheduled */
     struct waiter job;
     /* The next committed entry, if api_can_apply() has weighed it. */
     struct {
@@ -99,9 +94,8 @@ struct api_passes {
     uint64_t spent; /* the sum of api_room_spend() */
     /* All work up to the start of the pass, and up to its last entry. */
     uint64_t began, reads_began;
-    uint64_t work_max;      /* the most in one pass */
-    int64_t reported_bytes; /* the API's part of unread.others */
-    bool is_short;          /* an allowance has not sufficed */
+    uint64_t work_max; /* the most in one pass */
+    bool is_short;     /* an allowance has not sufficed */
 };
 
 /* The sums over all prefixes at the last tick; see footprint.c. */
@@ -130,7 +124,6 @@ struct api_tenants {
     struct buf refusal;             /* the text of the last API_OVER_LIMIT */
     uint64_t refused_counts[API_LIMIT_KINDS];
     enum api_limit_kind last_refusal_kind;
-    uint64_t call_bytes; /* the sum over all tenants */
 };
 
 /* ---- tenant.c ---- */
@@ -194,11 +187,6 @@ void api_write_release(struct api *a, struct api_reserved *r);
 void api_write_wake(struct api *a);
 /* Also resumes held writes, or rejects those that have waited too long. */
 void api_write_tick(struct api *a);
-/* Returns the held writes to the front of the tenant's queue. */
-void api_write_requeue(struct api *a, struct api_tenant *t);
-/* A tenant may reserve this much work regardless of other tenants, and may do
- * as much during a lagging flush. */
-uint64_t api_write_light_work(const struct api *a);
 
 /* ---- memory.c ---- */
 /* Whether a write that needs this much memory can be proposed. */
@@ -216,15 +204,6 @@ int api_memory_check_leases(const struct api *a);
 /* ---- lag.c ---- */
 /* `lags`: the unflushed changes of this member have reached their limit. */
 void api_lag_set_own(struct api *a, bool lags);
-bool api_lag_exists(const struct api *a);
-/* False: the write has to wait for the next flush. */
-bool api_lag_allows_work(const struct api *a, const struct api_tenant *t,
-                         uint64_t work);
-void api_lag_count_work(const struct api *a, struct api_tenant *t,
-                        uint64_t work);
-/* Counts an entry while another member's disk lags. False: the call's tenant
- * has proposed too many bytes since that member's last flush. */
-bool api_lag_admits_entry(struct api_call *c, size_t bytes);
 
 /* ---- charge.c ---- */
 /* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */

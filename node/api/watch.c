@@ -118,8 +118,7 @@ int api_watch_check_size(const struct api *a, size_t size)
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */
     if (size > WATCH_SHORT_BYTES_MAX && u && memory_is_strict(u) &&
-        (stats.long_key_bytes + size > (uint64_t)u->share / 2 ||
-         unread_is_full(u))) {
+        stats.long_key_bytes + size > (uint64_t)u->share / 2) {
         return API_WATCH_KEYS_TOO_LARGE;
     }
     return memory_allows(u, MEMORY_LASTING, watch_memory_bytes(&stats), true)
@@ -213,7 +212,7 @@ void api_watch(struct grpc_call *call, struct slice message)
     api_tenant_count_watches(s);
     if (s->blocked_count > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
-    } else if (!unread_has_room(s->api->config.budget) &&
+    } else if (memory_pressure(s->api->config.budget) != PRESSURE_NONE &&
                grpc_call_queued(call) > ADMIT_TINY_BYTES) {
         grpc_call_on_drain(call, ADMIT_TINY_BYTES, api_watch_drained);
         grpc_call_hold(call);

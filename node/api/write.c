@@ -16,18 +16,9 @@
 
 #include "internal.h"
 
-enum {
-    /* Writes that are not weighed may reserve this fraction of the limit. */
-    UNWEIGHED_DIVISOR = 4,
-    LIGHT_DIVISOR = 64,
-    /* A write with this many ranges is never rejected for their history. Taking
-       a lock has one in each branch. */
-    HISTORY_RANGES_MAX = 2,
-};
-
 /* A write in a tenant's queue; in the call's memory. */
 struct api_queued_write {
-    struct list link;
+    struct waiter waiter;
     struct api_call *call;
     struct api_tenant *tenant;
     void (*proceed)(struct api_call *c);
@@ -46,16 +37,11 @@ struct api_queued_write {
     uint64_t refuse_ms;
 };
 
-enum write_progress { WRITE_LEFT, WRITE_WEIGHS, WRITE_WAITS };
+enum write_progress { STEP_LEFT, STEP_WEIGHS, STEP_WAITS };
 
 static struct api_queued_write *api_write_first(const struct list *writes)
 {
-    return container_of(writes->next, struct api_queued_write, link);
-}
-
-uint64_t api_write_light_work(const struct api *a)
-{
-    return a->config.write_work_max / LIGHT_DIVISOR;
+    return container_of(writes->next, struct api_queued_write, waiter.link);
 }
 
 /* ---- reservations ---- */
@@ -65,7 +51,8 @@ static bool api_write_run(struct waiter *w);
 void api_write_wake(struct api *a)
 {
     struct api_writes *all = &a->writes;
-    if (!list_empty(&all->tenants) && !all->is_running) {
+    if ((all->has_flushed || !fair_queue_is_idle(&a->queues[QUEUE_WRITE])) &&
+        !all->is_running) {
         all->is_running = true;
         api_run_in_slices(a, &all->job, api_write_run);
     }
@@ -79,12 +66,12 @@ void api_write_release(struct api *a, struct api_reserved *r)
     }
     if (t) {
         r->tenant = NULL;
-        t->writes.work -= r->work;
+        t->writes.load.work -= r->work;
         t->writes.added -= r->added;
         t->writes.leased -= r->leased;
         t->writes.lease_count -= r->is_lease;
-        t->writes.largest = t->writes.work ? t->writes.largest : 0;
-        a->writes.work -= r->work;
+        t->writes.largest = t->writes.load.work ? t->writes.largest : 0;
+        a->writes.gate.work -= r->work;
         if (r->memory) {
             api_memory_promise(a, -(int64_t)r->memory);
             r->memory = 0;
@@ -106,7 +93,7 @@ void api_write_reserve_lease(struct api_call *c)
 static int api_write_check_lease(struct api *a, const struct api_tenant *t,
                                  const struct apply_shape *shape)
 {
-    uint64_t limit = a->config.write_work_max;
+    uint64_t limit = a->writes.gate.limit;
     if (shape->leased == 0) {
         return 0;
     }
@@ -174,11 +161,11 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
     c->reserved.work = work;
     c->reserved.added = added;
     c->reserved.leased = shape->leased;
-    t->writes.work += work;
+    t->writes.load.work += work;
     t->writes.added += added;
     t->writes.leased += shape->leased;
     t->writes.largest = added > t->writes.largest ? added : t->writes.largest;
-    a->writes.work += work;
+    a->writes.gate.work += work;
     if (c->reserved.memory) {
         api_memory_promise(a, (int64_t)c->reserved.memory);
     }
@@ -195,13 +182,10 @@ static void api_write_propose(struct api_call *c, struct api_tenant *t,
 void api_write_dequeue(struct api_call *c)
 {
     struct api_queued_write *q = c->queued;
-    struct api_tenant *t = q->tenant;
     c->queued = NULL;
     apply_weigh_end(&q->weighing);
-    list_remove(&q->link);
-    if (list_empty(&t->writes.queue)) {
-        list_remove(&t->writes.in_queued);
-    }
+    fair_queue_remove(&c->api->queues[QUEUE_WRITE], &q->waiter,
+                      api_now_ms(c->api));
     api_write_wake(c->api);
 }
 
@@ -209,22 +193,22 @@ static enum write_progress api_write_reject(struct api_queued_write *q, int err)
 {
     api_write_dequeue(q->call);
     api_call_fail(q->call, err);
-    return WRITE_LEFT;
+    return STEP_LEFT;
 }
 
 static enum write_progress api_write_wait(struct api_queued_write *q)
 {
     return api_now_ms(q->call->api) < q->refuse_ms
-               ? WRITE_WAITS
+               ? STEP_WAITS
                : api_write_reject(q, API_TOO_MANY_REQUESTS);
 }
 
 static enum write_progress api_write_hold(struct api_queued_write *q)
 {
-    api_write_dequeue(q->call);
-    q->call->queued = q;
-    list_append(&q->tenant->writes.held, &q->link);
-    return WRITE_LEFT;
+    apply_weigh_end(&q->weighing);
+    list_remove(&q->waiter.link);
+    list_append(&q->tenant->writes.held, &q->waiter.link);
+    return STEP_LEFT;
 }
 
 static int api_write_explain_limit(struct api *a)
@@ -233,7 +217,7 @@ static int api_write_explain_limit(struct api *a)
                "the write would read or change more than %" PRIu64
                " bytes, counting %d for each key (--max-write-work-bytes); "
                "split it into smaller ranges",
-               a->config.write_work_max, MVCC_ROW_WORK);
+               a->writes.gate.limit, MVCC_ROW_WORK);
     return API_OVER_LIMIT;
 }
 
@@ -254,44 +238,22 @@ static int api_write_check_depth(struct api *a, uint32_t depth)
     return API_OVER_LIMIT;
 }
 
-/* A strict member also has a budget for changes and responses. Writes that
- * could pass without being weighed always get it, and the heaviest ones need no
- * more than a node has while it is otherwise idle. */
-static bool api_write_is_in_budget(const struct api *a, uint64_t bytes)
-{
-    const struct memory_budget *u = a->config.budget;
-    uint64_t all = a->writes.work + bytes;
-    if (u == NULL || !api_is_strict(a) ||
-        all <= a->config.write_work_max / UNWEIGHED_DIVISOR) {
-        return true;
-    }
-    /* The total has the delta only up to the limit; see room.c. */
-    int64_t uncounted = (int64_t)mvcc_delta_bytes(*a->mvcc) - u->share;
-    int64_t spare = unread_spare(u) - (uncounted > 0 ? uncounted : 0);
-    return spare >= (int64_t)all ||
-           spare >= (UNREAD_CEILING_FACTOR - 1) * u->share;
-}
-
-/* A write that has waited half of its time for this member's disk passes if
- * that leaves a quarter of the memory free. */
-static bool api_write_waits_for_disk(const struct api_queued_write *q)
-{
-    const struct api *a = q->call->api;
-    const struct memory_budget *u = a->config.budget;
-    return !api_lag_allows_work(a, q->tenant, q->work) &&
-           (api_is_strict(a) || a->writes.peer_flush_lag ||
-            api_now_ms(a) + a->config.request_timeout_ms / 2 < q->refuse_ms ||
-            unread_spare(u) < 2 * u->share + (int64_t)q->memory);
-}
-
-static enum memory_verdict api_write_request_memory(struct api_queued_write *q)
+static enum write_verdict api_write_ask_gate(struct api_queued_write *q)
 {
     struct api *a = q->call->api;
-    enum memory_verdict own = api_memory_request(a, q->memory);
-    return own == MEMORY_FITS
-               ? api_memory_ask_peers(a, q->memory - q->response_bytes,
-                                      &q->refresh)
-               : own;
+    struct write_cost cost = {
+        .work = q->work,
+        .memory = q->memory,
+        .fits = api_memory_request(a, q->memory),
+        .is_late =
+            api_now_ms(a) + a->config.request_timeout_ms / 2 >= q->refuse_ms,
+    };
+    if (cost.fits == MEMORY_FITS) {
+        cost.fits =
+            api_memory_ask_peers(a, q->memory - q->response_bytes, &q->refresh);
+    }
+    return write_gate_check(&a->writes.gate, a->config.budget,
+                            &q->tenant->writes.load, &cost);
 }
 
 /* The work that the weighing has found so far. It is above the limit only if
@@ -299,14 +261,16 @@ static enum memory_verdict api_write_request_memory(struct api_queued_write *q)
 static uint64_t api_write_own_work(const struct api_queued_write *q)
 {
     const struct apply_weighing *g = &q->weighing;
-    uint64_t limit = q->call->api->config.write_work_max;
+    uint64_t limit = q->call->api->writes.gate.limit;
     uint64_t work = q->write.is_memory_only
                         ? q->shape.memory + g->memory + g->bytes
                         : q->shape.work + g->work;
     work += g->depth * q->shape.added;
-    bool is_exempt = q->write.is_memory_only || q->write.revoked_lease ||
-                     (q->shape.range_count <= HISTORY_RANGES_MAX &&
-                      work - g->history_work <= limit);
+    /* History never causes the rejection of a write with one range in each
+     * branch, such as taking a lock. */
+    bool is_exempt =
+        q->write.is_memory_only || q->write.revoked_lease ||
+        (q->shape.range_count <= 2 && work - g->history_work <= limit);
     return is_exempt && work > limit ? limit : work;
 }
 
@@ -316,7 +280,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
     struct api *a = c->api;
     struct api_tenant *t = q->tenant;
     struct apply_weighing *g = &q->weighing;
-    uint64_t limit = a->config.write_work_max;
+    uint64_t limit = a->writes.gate.limit;
     if (g->spans == NULL) {
         apply_weigh_begin(a->config.apply, &q->write, &q->shape, g);
         q->unseen = t->writes.added;
@@ -329,75 +293,92 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         return api_write_reject(q, err ? err : api_write_explain_limit(a));
     }
     if (g->at < g->count) {
-        return WRITE_WEIGHS;
+        return STEP_WEIGHS;
     }
     uint64_t unseen = q->shape.needs_weighing
                           ? g->depth * q->unseen
                           : q->shape.value_count * q->largest;
     uint64_t work = own + unseen;
-    if (work > limit && t->writes.work == 0) {
+    if (work > limit && t->writes.load.work == 0) {
         apply_weigh_end(
             g); /* All earlier writes are applied, so weigh again. */
-        return WRITE_WEIGHS;
+        return STEP_WEIGHS;
     }
     q->work = work;
     q->response_bytes = g->bytes;
     /* The copies of the request fit into what charge.c has left free. */
     q->memory =
         (q->write.revoked_lease ? q->shape.memory : 0) + g->memory + g->bytes;
-    enum memory_verdict verdict = api_write_request_memory(q);
-    if (verdict == MEMORY_TOO_LARGE) {
+    switch (api_write_ask_gate(q)) {
+    case WRITE_REJECT:
         return api_write_reject(q, API_WRITE_TOO_LARGE);
-    }
-    if (verdict == MEMORY_WAIT || api_write_waits_for_disk(q)) {
+    case WRITE_HOLD:
         return api_write_hold(q);
+    case WRITE_WAIT:
+        return api_write_wait(q);
+    case WRITE_ADMIT:
+        break;
     }
-    bool has_memory = api_write_is_in_budget(a, work + g->bytes);
-    bool fits = t->writes.work + work <= api_write_light_work(a) ||
-                (work <= limit &&
-                 a->writes.work + work <= limit + limit / UNWEIGHED_DIVISOR &&
-                 has_memory);
-    if (!fits || !api_room_take(c->call, g->bytes + unseen)) {
-        if (fits || !has_memory) {
-            memory_note_wait(a->config.budget);
-        }
+    if (!api_room_take(c->call, g->bytes + unseen)) {
+        memory_note_wait(a->config.budget);
         return api_write_wait(q);
     }
-    api_lag_count_work(a, t, work);
+    t->writes.load.lag_work += write_gate_lags(&a->writes.gate) ? work : 0;
     c->reserved.memory = q->memory;
     c->reserved.response_bytes = g->bytes;
     api_write_dequeue(c);
     /* The leases may have gained keys while the write was queued. */
     const struct apply_shape shape = apply_shape_of(a->config.apply, &q->write);
     api_write_propose(c, t, &q->write, &shape, work, q->proceed);
-    return WRITE_LEFT;
+    return STEP_LEFT;
 }
 
-/* Advances the first writes of the tenants in turn. True: all remaining
- * writes have to wait. */
-static bool api_write_run(struct waiter *w)
+/* Returns the held writes to the front of the tenant's queue. */
+static void api_write_requeue(struct api *a, struct api_tenant *t)
 {
-    struct api *a = container_of(w, struct api, writes.job);
-    struct list *tenants = &a->writes.tenants;
-    const struct api_tenant *first_waiting = NULL;
-    uint64_t end_work = mvcc_work(*a->mvcc) + API_SLICE_BYTES;
-    for (int steps = 0; !list_empty(tenants); steps++) {
-        struct api_tenant *t =
-            container_of(tenants->next, struct api_tenant, writes.in_queued);
-        if (t == first_waiting) {
-            break;
+    struct fair_queue *queue = &a->queues[QUEUE_WRITE];
+    struct list *held = &t->writes.held,
+                *queued = fair_queue_of(queue, t->link.hash);
+    if (queued && !list_empty(held)) {
+        /* A weighing accounts only for writes that were proposed before it. */
+        apply_weigh_end(&api_write_first(queued)->weighing);
+    }
+    while (!list_empty(held)) {
+        struct waiter *w = container_of(held->prev, struct waiter, link);
+        list_remove(&w->link);
+        fair_queue_add(queue, w->owner, w, w->since_ms);
+        fair_queue_promote(queue, w);
+    }
+}
+
+/* Advances the first writes of the tenants in turn. True: all remaining writes
+ * have to wait. */
+static bool api_write_run(struct waiter *job)
+{
+    struct api *a = container_of(job, struct api, writes.job);
+    struct fair_queue *queue = &a->queues[QUEUE_WRITE];
+    if (a->writes.has_flushed) {
+        a->writes.has_flushed = false;
+        list_each(it, next, &a->tenants.all)
+        {
+            api_write_requeue(a, container_of(it, struct api_tenant, in_all));
         }
+    }
+    struct waiter *w, *first_waiting = NULL;
+    uint64_t end_work = mvcc_work(*a->mvcc) + API_SLICE_BYTES;
+    for (int steps = 0; (w = fair_queue_peek(queue)) && w != first_waiting;
+         steps++) {
         if (first_waiting == NULL &&
             (steps >= APPLY_STEP_KEYS || mvcc_work(*a->mvcc) >= end_work)) {
             return false;
         }
-        list_remove(&t->writes.in_queued);
-        list_append(tenants, &t->writes.in_queued);
-        struct api_queued_write *q = api_write_first(&t->writes.queue);
+        fair_queue_end_turn(queue);
+        struct api_queued_write *q =
+            container_of(w, struct api_queued_write, waiter);
         bool is_work = api_work_begin(a, q->call->call);
-        bool waits = api_write_step(q) == WRITE_WAITS;
+        bool waits = api_write_step(q) == STEP_WAITS;
         api_work_end(a, is_work);
-        first_waiting = !waits ? NULL : first_waiting ? first_waiting : t;
+        first_waiting = !waits ? NULL : first_waiting ? first_waiting : w;
     }
     a->writes.is_running = false;
     return true;
@@ -431,10 +412,8 @@ static void api_write_enqueue(struct api_call *c, struct api_tenant *t,
     q->tenant = t;
     q->shape = *shape;
     q->refuse_ms = api_now_ms(a) + a->config.request_timeout_ms;
-    if (list_empty(&t->writes.queue)) {
-        list_append(&a->writes.tenants, &t->writes.in_queued);
-    }
-    list_append(&t->writes.queue, &q->link);
+    fair_queue_add(&a->queues[QUEUE_WRITE], t->link.hash, &q->waiter,
+                   api_now_ms(a));
     api_write_wake(a);
 }
 
@@ -452,10 +431,9 @@ void api_write(struct api_call *c, const struct apply_write *write,
     struct apply_shape shape = apply_shape_of(a->config.apply, w);
     uint64_t worst =
         shape.work + (uint64_t)shape.value_count * a->config.request_bytes_max;
-    if (!shape.needs_weighing && list_empty(&t->writes.queue) &&
-        !api_lag_exists(a) &&
-        a->writes.work + worst <=
-            a->config.write_work_max / UNWEIGHED_DIVISOR &&
+    const struct fair_queue *queue = &a->queues[QUEUE_WRITE];
+    if (!shape.needs_weighing && write_gate_is_open(&a->writes.gate, worst) &&
+        (fair_queue_is_idle(queue) || !fair_queue_of(queue, t->link.hash)) &&
         (shape.value_count == 0 || memory_admits_read(a->config.budget))) {
         api_write_propose(c, t, w, &shape, worst, proceed);
     } else if (w->message.size > a->config.request_bytes_max ||
@@ -470,22 +448,6 @@ void api_write(struct api_call *c, const struct apply_write *write,
 
 /* ---- held writes ---- */
 
-void api_write_requeue(struct api *a, struct api_tenant *t)
-{
-    struct list *held = &t->writes.held, *queue = &t->writes.queue;
-    if (list_empty(held)) {
-        return;
-    }
-    if (list_empty(queue)) {
-        list_append(&a->writes.tenants, &t->writes.in_queued);
-    } else {
-        /* A weighing accounts only for writes that were proposed before it. */
-        apply_weigh_end(&api_write_first(queue)->weighing);
-    }
-    list_move_all(held, queue);
-    list_move_all(queue, held);
-}
-
 void api_write_tick(struct api *a)
 {
     api_write_wake(a);
@@ -494,12 +456,11 @@ void api_write_tick(struct api *a)
         struct api_tenant *t = container_of(it, struct api_tenant, in_all);
         struct list *held = &t->writes.held;
         while (!list_empty(held) &&
-               api_write_wait(api_write_first(held)) == WRITE_LEFT) {
+               api_write_wait(api_write_first(held)) == STEP_LEFT) {
         }
         struct api_queued_write *q =
             list_empty(held) ? NULL : api_write_first(held);
-        if (q && api_write_request_memory(q) != MEMORY_WAIT &&
-            !api_write_waits_for_disk(q)) {
+        if (q && api_write_ask_gate(q) != WRITE_HOLD) {
             api_write_requeue(a, t);
             api_write_wake(a);
         }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/mem.h"
+#include "base/process_budget.h"
 #include "internal.h"
 #include "server/history/history.h"
 #include "server/membership/membership.h"
@@ -205,7 +206,6 @@ int node_services_start(struct node *n)
         .on_handled = on_rpc_handled,
         .on_grown = on_rpc_grown,
         .on_released = on_rpc_released,
-        .may_copy = api_may_copy,
         .intercept = on_intercept,
         .ctx = n,
         /* With --listen-client-http-urls, the client ports serve gRPC only. */

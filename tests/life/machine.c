@@ -53,8 +53,7 @@ int64_t __wrap_heap_free_bytes(int64_t wanted)
 {
     const struct node *n = world.running->node;
     return (int64_t)world.memory_bytes / 8 * 7 -
-           (n ? memory_unread(&n->budget) + n->budget.begun + n->budget.others
-              : 0);
+           (n ? memory_counted(&n->budget) : 0);
 }
 
 REPLACES(heap_trim);

@@ -36,7 +36,7 @@ enum {
 /* The unsent bytes of a stream above which it is paused now. */
 static inline size_t admin_out_high(struct memory_budget *u)
 {
-    return unread_has_room(u) ? ADMIN_OUT_HIGH : 0;
+    return memory_pressure(u) == PRESSURE_NONE ? ADMIN_OUT_HIGH : 0;
 }
 
 /* The head of a request, as HTTP/1.1 or HTTP/2 has parsed it. */

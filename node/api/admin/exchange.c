@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "base/address.h"
+#include "base/admission/slow_reader.h"
 #include "base/mem.h"
 #include "base/table.h"
 #include "port.h"
@@ -49,6 +49,7 @@ struct admin_exchange {
     size_t sent;       /* bytes of the response that libmicrohttpd has taken */
     size_t lent_bytes; /* libmicrohttpd's copy of the response, or its buffer */
     struct output_usage output;
+    struct memory_holder held_output;
     int64_t credit_bytes; /* The body may continue while this is positive. */
     /* While `turn` is in line, the connection is suspended, but `is_suspended`
      * is false, so that no response resumes it. */
@@ -81,6 +82,7 @@ static size_t exchange_unsent(const struct admin_exchange *x)
 static void exchange_count_unread(struct admin_exchange *x)
 {
     x->output.bytes = x->out.capacity + x->lent_bytes;
+    admin_request_hold_output(x->request, &x->held_output, x->output.bytes);
     output_usage_report(x->port->admin->config.budget, &x->output);
 }
 
@@ -218,13 +220,6 @@ static bool exchange_take_turn(struct waiter *t)
     return true;
 }
 
-static uint64_t exchange_client(const struct admin_exchange *x)
-{
-    return x->request && x->request->call
-               ? x->port->admin->config.api->client_of(x->request->call)
-               : table_hash(address_strip_port(slice_str(x->socket->remote)));
-}
-
 static void exchange_hold(void *ctx, bool is_held)
 {
     struct admin_exchange *x = ctx;
@@ -246,7 +241,8 @@ static bool exchange_admit_piece(struct admin_exchange *x, size_t size)
     }
     if (x->credit_bytes <= 0) {
         if (!loop_has_room(a->config.loop) && !a->is_stopping) {
-            loop_await_turn(a->config.loop, &x->turn, exchange_client(x));
+            loop_await_turn(a->config.loop, &x->turn,
+                            x->request ? admin_request_owner(x->request) : 0);
             MHD_suspend_connection(x->conn);
             return false;
         }
@@ -480,7 +476,7 @@ void admin_exchange_find_hangups(struct admin *a)
 void admin_exchange_check_unread(struct admin *a)
 {
     struct memory_budget *u = a->config.budget;
-    if (unread_has_room(u)) {
+    if (memory_pressure(u) == PRESSURE_NONE) {
         return;
     }
     list_each(it, next, &a->exchanges)

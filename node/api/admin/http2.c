@@ -50,6 +50,9 @@ struct http2_page {
     struct admin_request *request; /* NULL: not begun, or ended */
     struct list in_spares;         /* empty: the request is within the limit */
     size_t written;                /* bytes since the last pause */
+    /* Under pressure, each write is followed by a wait for the drain. */
+    struct memory_holder held_output;
+    bool is_draining;
     bool is_held;          /* The API wants no more of the body for now. */
     bool is_upload_paused; /* The stream waits for http2_resume_upload(). */
 };
@@ -68,6 +71,7 @@ enum { TEXT_METHOD, TEXT_TARGET, TEXT_REMOTE, TEXT_HEADERS };
 static void http2_unref(struct http2_page *p)
 {
     if (atomic_fetch_sub(&p->refs, 1) == 1) {
+        account_release(&p->held_output, MEMORY_HTTP_OUTPUT);
         free(p->texts);
         free(p);
     }
@@ -107,7 +111,7 @@ static nghttp2_nv http2_field(const char *name, const char *value)
 static void http2_send(struct http2_page *p, struct http2_note *n)
 {
     if (n->chunk) {
-        unread_count_used(p->budget, -(int64_t)n->chunk->size);
+        memory_count(p->budget, MEMORY_OUTPUT, -(int64_t)n->chunk->size);
     }
     if (p->stream == NULL || p->stream->is_ended) {
         return;
@@ -160,7 +164,7 @@ static void http2_resume_upload(struct http2_page *p, struct http2_note *n)
 /* ---- on admin's loop ---- */
 
 /* The data counts as unread while it is on its way to the stream's loop. */
-static struct h2_chunk *http2_response_of(const struct http2_page *p,
+static struct h2_chunk *http2_response_of(struct http2_page *p,
                                           struct slice data)
 {
     if (data.size == 0) {
@@ -168,7 +172,10 @@ static struct h2_chunk *http2_response_of(const struct http2_page *p,
     }
     struct h2_chunk *chunk = h2_chunk_new(NULL, data.size);
     memcpy(chunk->data, data.data, data.size);
-    unread_count_used(p->budget, (int64_t)data.size);
+    memory_count(p->budget, MEMORY_OUTPUT, (int64_t)data.size);
+    admin_request_hold_output(p->request, &p->held_output,
+                              data.size +
+                                  (p->is_draining ? p->held_output.bytes : 0));
     return chunk;
 }
 
@@ -206,8 +213,11 @@ static void http2_write(void *ctx, struct slice data)
     p->written += data.size;
     if (p->written > admin_out_high(p->admin->config.budget)) {
         p->written = 0;
+        p->is_draining = true;
         admin_request_pause(p->request, true);
         http2_post(p->stream_loop, (struct http2_note){p, http2_report_drain});
+    } else if (!p->is_draining) {
+        account_release(&p->held_output, MEMORY_HTTP_OUTPUT);
     }
 }
 
@@ -310,6 +320,8 @@ static void http2_take_end(struct http2_page *p, struct http2_note *n)
 static void http2_take_drain(struct http2_page *p, struct http2_note *n)
 {
     if (p->request) {
+        p->is_draining = false;
+        account_release(&p->held_output, MEMORY_HTTP_OUTPUT);
         admin_request_pause(p->request, false);
     }
 }

@@ -118,6 +118,12 @@ void admin_request_body(struct admin_request *rq, struct slice data);
 void admin_request_end_body(struct admin_request *rq);
 /* Pauses a stream while its client reads too slowly, or resumes it. */
 void admin_request_pause(struct admin_request *rq, bool paused);
+/* The tenant in fair queues and memory accounts. */
+uint64_t admin_request_owner(const struct admin_request *rq);
+/* Charges the tenant for the unread response, which may outlive the request.
+ * `rq` is NULL from then on. */
+void admin_request_hold_output(const struct admin_request *rq,
+                               struct memory_holder *h, size_t bytes);
 /* The client has gone. The transport is not called any more. */
 void admin_request_cancel(struct admin_request *rq);
 /* Ends the request because the process stops. */

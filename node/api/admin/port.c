@@ -92,8 +92,8 @@ static void admin_port_on_connection(void *cls, struct MHD_Connection *conn,
     int step = is_new ? 1 : -1;
     link->daemon->connections += step;
     /* The buffers of TLS take about as much as the head. */
-    unread_count_others(port->admin->config.budget,
-                        step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
+    memory_count(port->admin->config.budget, MEMORY_CONNECTIONS,
+                 step * (link->is_tls ? 2 : 1) * ADMIN_HEAD_BYTES);
     if (link->is_spare) {
         port->spares += step;
         list_remove(&link->in_spares);

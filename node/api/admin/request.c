@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "internal.h"
 
@@ -54,7 +55,7 @@ void admin_count_long_head(struct admin *a, int64_t bytes)
 {
     enum { COPIES = 3 };
     a->long_head_bytes += (uint64_t)bytes;
-    unread_count_others(a->config.budget, COPIES * bytes);
+    memory_count(a->config.budget, MEMORY_CALLS, COPIES * bytes);
 }
 
 /* The API keeps several copies of a head, so long ones have a common limit. */
@@ -287,5 +288,23 @@ void admin_request_stop(struct admin_request *rq)
                      slice_str("the member is shutting down\n"));
     } else {
         admin_request_finish(rq, false);
+    }
+}
+
+uint64_t admin_request_owner(const struct admin_request *rq)
+{
+    return rq->call
+               ? rq->admin->config.api->client_of(rq->call)
+               : table_hash(address_strip_port(slice_str(rq->head.remote)));
+}
+
+void admin_request_hold_output(const struct admin_request *rq,
+                               struct memory_holder *h, size_t bytes)
+{
+    if (bytes <= ADMIT_TINY_BYTES) {
+        account_release(h, MEMORY_HTTP_OUTPUT);
+    } else if (rq) {
+        account_hold(rq->admin->config.budget, h, admin_request_owner(rq),
+                     MEMORY_HTTP_OUTPUT, bytes);
     }
 }

@@ -83,7 +83,6 @@ static void gateway_conversion_on_pass(void *ctx)
         struct gateway_call *c = container_of(w, struct gateway_call, waiter);
         fair_queue_end_turn(&t->queue);
         gateway_conversion_count_body(c);
-        gateway_wait_end(c);
         gateway_convert(c);
     }
 }
@@ -114,15 +113,8 @@ void gateway_conversion_wait(struct gateway_call *c)
     struct gateway_conversion *t = &c->gateway->conversion;
     fair_queue_add(&t->queue, gateway_hash_client(c), &c->waiter,
                    loop_now_ms(c->gateway->config.loop));
-    gateway_wait_begin(c);
     timer_start(t->timer, 0, 0);
     c->handler->hold(c->ctx, true);
-}
-
-bool gateway_conversion_is_full(struct gateway_call *c)
-{
-    return !c->was_sent && list_empty(&c->waiter.link) &&
-           !gateway_conversion_is_free(c) && !gateway_may_wait(c);
 }
 
 bool gateway_conversion_take(struct gateway_call *c)
@@ -141,12 +133,6 @@ bool gateway_conversion_take(struct gateway_call *c)
     }
     gateway_conversion_count_body(c);
     return true;
-}
-
-void gateway_conversion_leave(struct gateway_call *c)
-{
-    list_remove(&c->waiter.link);
-    gateway_wait_end(c);
 }
 
 void gateway_conversion_init(struct gateway *g)

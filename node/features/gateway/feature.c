@@ -76,11 +76,6 @@ static struct slice gateway_user_of(void *node, const char *token)
     return api_user_of_token(node_api(node), token);
 }
 
-static uint64_t gateway_waiting_max(void *node)
-{
-    return api_waiting_requests_max(node_api(node));
-}
-
 static int gateway_feature_start(void *state)
 {
     static const struct gateway_times times = {
@@ -97,7 +92,6 @@ static int gateway_feature_start(void *state)
         .mark = gateway_mark,
         .has_revision = gateway_has_revision,
         .user_of = gateway_user_of,
-        .waiting_max = gateway_waiting_max,
         .ctx = n,
     };
     if (config_is_on(node_config(n), "enable-grpc-gateway") &&

@@ -70,7 +70,7 @@ void gateway_drop_body(struct gateway_call *c)
     buf_release(&c->body);
     free(c->scanner);
     c->scanner = NULL;
-    gateway_unpin_body(c);
+    account_release(&c->kept_body, MEMORY_WAITING);
     if (c->partial.bytes) {
         grpc_server_count_partial(c->gateway->config.server, &c->partial, 0,
                                   NULL);
@@ -79,7 +79,7 @@ void gateway_drop_body(struct gateway_call *c)
 
 static void gateway_free_call(struct gateway_call *c)
 {
-    gateway_conversion_leave(c);
+    list_remove(&c->waiter.link);
     gateway_key_free(c->key);
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
@@ -312,30 +312,36 @@ void gateway_body(struct gateway_call *c, struct slice data)
         gateway_drop_body(c);
         c->is_too_large = true;
     }
-    if (gateway_takes_many(c) && gateway_conversion_is_full(c)) {
-        gateway_reject(
-            c, gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
-        return;
-    }
     if (gateway_takes_many(c) && gateway_conversion_take(c)) {
         gateway_stream_body(c, false);
     }
     gateway_count_body(c);
 }
 
-/* A complete body only waits for the node. Beyond its client's allowance it can
- * still be evicted, except for a large JSON body, which needs only a turn and
- * cannot be using the reserve for small requests. */
+/* A complete body only waits for the node, so it moves to its tenant's account.
+ * If it does not fit there, it can still be evicted. Two kinds need no account:
+ * the limit on connections bounds tiny bodies, and a large JSON body needs only
+ * a turn. */
 void gateway_keep_body(struct gateway_call *c)
 {
+    const struct gateway_config *config = &c->gateway->config;
+    size_t bytes = c->body.size;
     if (c->partial.bytes == 0) {
         return;
     }
-    bool stays = gateway_pin_body(c) ||
-                 (!c->key && c->body.size > GRPC_PARTIAL_SMALL_BYTES);
     buf_trim(&c->body);
-    grpc_server_count_partial(c->gateway->config.server, &c->partial,
-                              c->body.size, stays ? NULL : gateway_refuse_body);
+    bool stays = bytes <= ADMIT_TINY_BYTES ||
+                 (!c->key && bytes > GRPC_PARTIAL_SMALL_BYTES);
+    if (!stays) {
+        const struct account_request r = {.owner = gateway_hash_client(c),
+                                          .kind = MEMORY_WAITING};
+        if (account_allows(config->budget, &r)) {
+            account_hold(config->budget, &c->kept_body, r.owner, r.kind, bytes);
+            bytes = 0;
+        }
+    }
+    grpc_server_count_partial(config->server, &c->partial, bytes,
+                              stays ? NULL : gateway_refuse_body);
 }
 
 void gateway_body_end(struct gateway_call *c)
@@ -344,10 +350,6 @@ void gateway_body_end(struct gateway_call *c)
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
-    } else if (gateway_conversion_is_full(c)) {
-        gateway_call_fail(
-            c, GRPC_RESOURCE_EXHAUSTED,
-            gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
     } else if (gateway_conversion_take(c)) {
         gateway_convert(c);
     }
@@ -563,8 +565,6 @@ void gateway_free(struct gateway *g)
     if (g) {
         timer_free(g->conversion.timer);
         fair_queue_release(&g->conversion.queue);
-        tally_release(&g->waiting);
-        tally_release(&g->pinned);
         gateway_queues_free(g->queues);
         buf_release(&g->wire);
         gateway_logins_free(g->logins);

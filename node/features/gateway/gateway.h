@@ -45,9 +45,6 @@ struct gateway_config {
     /* The user of a token, borrowed; empty: none. NULL: this process knows no
      * users. */
     struct slice (*user_of)(void *ctx, const char *token);
-    /* Returns how many requests of one client may wait in the gateway. There is
-     * no limit if this function is NULL or returns 0. */
-    uint64_t (*waiting_max)(void *ctx);
     void *ctx; /* passed to these and to the functions of `times` */
 };
 

@@ -2,8 +2,8 @@
 #ifndef GATEWAY_INTERNAL_H
 #define GATEWAY_INTERNAL_H
 
+#include "base/admission/account.h"
 #include "base/admission/fair_queue.h"
-#include "base/tally.h"
 #include "gateway.h"
 #include "pbjson/pbjson.h"
 
@@ -66,8 +66,6 @@ struct gateway {
     struct key_logins *logins;
     struct key_queues *queues;
     struct gateway_conversion conversion;
-    struct tally waiting;
-    struct tally pinned;
 };
 
 struct gateway_call {
@@ -86,16 +84,15 @@ struct gateway_call {
     bool has_body_ended; /* the body may still await conversion */
     bool is_body_complete;
     struct waiter waiter;
-    struct tally_part pinned;  /* This is in bytes; see gateway_pin_body(). */
-    struct tally_part waiting; /* The amount is 1 while the call waits. */
-    uint64_t client;           /* gateway_hash_client(); 0: not computed yet */
-    uint64_t pass_ns;          /* the pass that converted the last message */
-    int open_watches;          /* /v3/watch: created and not canceled */
-    bool was_canceled;         /* one of the watches was canceled */
-    bool was_sent;             /* the gRPC call was started */
-    bool is_paused;            /* see gateway_pause() */
-    bool has_head;             /* handler->head was called */
-    int json_err; /* The error of converting the response to JSON. */
+    struct memory_holder kept_body; /* see gateway_keep_body() */
+    uint64_t client;   /* gateway_hash_client(); 0: not computed yet */
+    uint64_t pass_ns;  /* the pass that converted the last message */
+    int open_watches;  /* /v3/watch: created and not canceled */
+    bool was_canceled; /* one of the watches was canceled */
+    bool was_sent;     /* the gRPC call was started */
+    bool is_paused;    /* see gateway_pause() */
+    bool has_head;     /* handler->head was called */
+    int json_err;      /* The error of converting the response to JSON. */
     /* An error that is found without a call to the server; 0: none. */
     enum grpc_code early;
     const char *early_text;
@@ -130,22 +127,8 @@ void gateway_stream_status(struct gateway_call *c, enum grpc_code code,
 void gateway_stream_error_json(struct buf *out, enum grpc_code code,
                                const char *text);
 
-/* waiting.c */
-/* Returns false if the client already has too many waiting requests. */
-bool gateway_may_wait(struct gateway_call *c);
-void gateway_wait_begin(struct gateway_call *c);
-/* This does nothing if the call is not waiting. */
-void gateway_wait_end(struct gateway_call *c);
-/* Charges a complete body to its client, which protects the body from eviction.
- * Returns false if the client's allowance or the total is used up. */
-bool gateway_pin_body(struct gateway_call *c);
-void gateway_unpin_body(struct gateway_call *c);
-
 /* conversion.c */
 void gateway_conversion_init(struct gateway *g);
-/* Returns true if the call must be rejected, because its client already has too
- * many waiting requests. */
-bool gateway_conversion_is_full(struct gateway_call *c);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
  * a later pass, unless the call leaves. */
 bool gateway_conversion_take(struct gateway_call *c);
@@ -154,7 +137,6 @@ bool gateway_conversion_take(struct gateway_call *c);
 bool gateway_conversion_count(struct gateway_call *c, size_t bytes);
 /* Lets a call that does not wait yet go on in a later pass. */
 void gateway_conversion_wait(struct gateway_call *c);
-void gateway_conversion_leave(struct gateway_call *c);
 /* A hash of the user, or of the token if that belongs to none. */
 uint64_t gateway_hash_caller(const struct gateway_call *c);
 /* A hash of the user, or of the address if there is none. */

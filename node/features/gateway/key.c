@@ -38,8 +38,8 @@ static void key_on_status(void *ctx, enum grpc_code code, const char *text)
 
 static void key_count_answer(struct gateway_key *k, size_t bytes)
 {
-    unread_count_others(k->call->gateway->config.budget,
-                        (int64_t)bytes - (int64_t)k->kept_bytes);
+    memory_count(k->call->gateway->config.budget, MEMORY_CALLS,
+                 (int64_t)bytes - (int64_t)k->kept_bytes);
     k->kept_bytes = bytes;
 }
 

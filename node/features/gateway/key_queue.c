@@ -37,13 +37,6 @@ static void key_queue_on_timer(void *ctx)
 
 static void key_queue_wait(struct key_queue *t, struct gateway_call *c)
 {
-    if (!gateway_may_wait(c)) {
-        key_fail(
-            c, GRPC_RESOURCE_EXHAUSTED,
-            gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
-        return;
-    }
-    gateway_wait_begin(c);
     c->key->queue = t;
     list_append(&t->requests, &c->key->queue_link);
 }
@@ -84,7 +77,6 @@ void key_queue_leave(struct gateway_key *k)
     }
     bool was_first = t->requests.next == &k->queue_link;
     k->queue = NULL;
-    gateway_wait_end(k->call);
     list_remove(&k->queue_link);
     list_remove(&k->ready_link);
     if (list_empty(&t->requests)) {

@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "base/admission/slow_reader.h"
 #include "base/endian.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -32,6 +33,8 @@ struct websocket {
     struct buf out; /* frames, of which `out_sent` bytes are sent */
     size_t out_sent;
     struct output_usage output;
+    struct memory_holder held_output;
+    uint64_t owner;
     uint64_t sent_bytes;
     uint8_t pong[FRAME_CONTROL_MAX], pong_size; /* only if `owes_pong` */
     bool owes_pong;
@@ -49,6 +52,8 @@ static size_t websocket_unsent(const struct websocket *ws)
 static void websocket_count_unread(struct websocket *ws)
 {
     ws->output.bytes = ws->out.capacity;
+    account_hold(ws->gateway->config.budget, &ws->held_output, ws->owner,
+                 MEMORY_HTTP_OUTPUT, ws->output.bytes);
     output_usage_report(ws->gateway->config.budget, &ws->output);
 }
 
@@ -311,7 +316,8 @@ static void websocket_begin(void *ctx, struct conn *conn, struct slice early)
     ws->conn = conn;
     list_append(&ws->gateway->websockets, &ws->link);
     conn_set_handler(ws->conn, &handler, ws);
-    conn_set_client(ws->conn, gateway_hash_client(ws->call));
+    ws->owner = gateway_hash_client(ws->call);
+    conn_set_client(ws->conn, ws->owner);
     if (!gateway_wants_body(ws->call)) {
         websocket_end_body(ws);
     }
@@ -407,7 +413,7 @@ void websocket_check_unread(void *ctx)
 {
     struct gateway *g = ctx;
     struct memory_budget *u = g->config.budget;
-    if (unread_has_room(u)) {
+    if (memory_pressure(u) == PRESSURE_NONE) {
         return;
     }
     list_each(it, next, &g->websockets)

@@ -5,6 +5,7 @@
  * to wait for its client. Clients take turns. The proxy does not know users, so
  * a client is a token or an address.
  */
+#include "base/process_budget.h"
 #include "internal.h"
 
 struct waiting_call {
@@ -48,7 +49,7 @@ static bool proxy_admission_is_free(struct proxy *p)
 static void proxy_admission_take(struct proxy *p, struct grpc_call *call)
 {
     grpc_call_set_meter(call, p); /* marks the call as counted */
-    unread_count_read(&p->budget, PROXY_RESPONSE_BYTES);
+    memory_count(&p->budget, MEMORY_READS, PROXY_RESPONSE_BYTES);
 }
 
 bool proxy_admission_intercept(void *ctx, struct grpc_call *call)
@@ -75,7 +76,7 @@ void proxy_admission_release(struct proxy *p, struct grpc_call *call)
 {
     if (grpc_call_meter(call)) {
         grpc_call_set_meter(call, NULL);
-        unread_count_read(&p->budget, -PROXY_RESPONSE_BYTES);
+        memory_count(&p->budget, MEMORY_READS, -PROXY_RESPONSE_BYTES);
     }
 }
 

@@ -2,6 +2,7 @@
  * responses. */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/array.h"
 #include "hub_state.h"
 #include "proto/proto.h"

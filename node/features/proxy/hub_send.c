@@ -1,6 +1,7 @@
 /* Encodes and sends the hub's messages to clients. */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "hub_state.h"
 
 enum { HEADER_BYTES_MAX = 48 };

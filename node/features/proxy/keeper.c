@@ -40,7 +40,7 @@ struct renewal {
     struct list next_waiters;
 };
 
-struct waiter {
+struct keeper_waiter {
     struct list in_renewal;
     struct list in_stream;
     struct keeper_stream *stream;
@@ -82,7 +82,7 @@ static void keeper_send_renewal(struct shared_stream *shared,
     buf_release(&b);
 }
 
-static void waiter_free(struct waiter *w)
+static void waiter_free(struct keeper_waiter *w)
 {
     list_remove(&w->in_renewal);
     list_remove(&w->in_stream);
@@ -104,7 +104,8 @@ static void keeper_free_renewal(struct shared_stream *shared, struct renewal *a)
 {
     keeper_take_next_waiters(a);
     while (!list_empty(&a->waiters)) {
-        waiter_free(container_of(a->waiters.next, struct waiter, in_renewal));
+        waiter_free(
+            container_of(a->waiters.next, struct keeper_waiter, in_renewal));
     }
     table_remove(&shared->by_id, &a->table);
     list_remove(&a->in_shared);
@@ -159,8 +160,8 @@ static void proxy_keeper_on_message(void *ctx, struct slice message)
         return;
     }
     while (!list_empty(&a->waiters)) {
-        struct waiter *w =
-            container_of(a->waiters.next, struct waiter, in_renewal);
+        struct keeper_waiter *w =
+            container_of(a->waiters.next, struct keeper_waiter, in_renewal);
         struct keeper_stream *s = w->stream;
         waiter_free(w);
         shared->keeper->config.emit(s->ctx, message);
@@ -266,7 +267,8 @@ void keeper_stream_free(struct keeper_stream *s)
 {
     struct shared_stream *shared = s->shared;
     while (!list_empty(&s->waiters)) {
-        waiter_free(container_of(s->waiters.next, struct waiter, in_stream));
+        waiter_free(
+            container_of(s->waiters.next, struct keeper_waiter, in_stream));
     }
     list_remove(&s->in_shared);
     free(s);
@@ -294,7 +296,7 @@ int keeper_stream_message(struct keeper_stream *s, struct slice message)
         list_append(&shared->renewals, &a->in_shared);
         table_add(&shared->by_id, &a->table, table_hash_u64((uint64_t)id, 0));
     }
-    struct waiter *w = mem_zalloc(sizeof *w);
+    struct keeper_waiter *w = mem_zalloc(sizeof *w);
     w->stream = s;
     /* A client starts the TTL when it sends its request, so a renewal that was
      * sent earlier must not satisfy it. */

@@ -1,6 +1,7 @@
 /* The proxy's own metrics, in Prometheus' text format. */
 #include <inttypes.h>
 
+#include "base/process_budget.h"
 #include "internal.h"
 
 static void proxy_metrics_put(struct buf *out, const char *kind,
@@ -99,7 +100,7 @@ void proxy_metrics(struct proxy *p, struct buf *out)
 {
     put_own(p, out);
     put_keeper(p, out);
-    refusal_write_metric(&p->budget.refusals, out);
+    process_budget_write_metrics(&p->budget, out);
     put_rpcs(p, "grpc_server_started_total", "RPCs started.", RPC_STARTED, out);
     proxy_metrics_put_handled(p, out);
     put_rpcs(p, "grpc_server_msg_received_total", "Messages received.",

@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/process_budget.h"
 #include "metrics.h"
 #include "server/member/node.h"
 
@@ -47,7 +48,7 @@ void node_metrics_limits(struct node *n, struct buf *out)
         buf_printf(out, "cofre_limit_refusals_total{limit=\"%s\"} %llu\n",
                    api_limit_names[i], (unsigned long long)s.refused_counts[i]);
     }
-    refusal_write_metric(&n->budget.refusals, out);
+    process_budget_write_metrics(&n->budget, out);
     metric_gauge(out, "cofre_loop_pass_work_max_bytes",
                  "Maximum work done on the store in one event loop iteration: "
                  "bytes read or written, plus 256 for each key.",

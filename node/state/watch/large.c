@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/array.h"
 #include "base/err.h"
 #include "internal.h"
@@ -66,7 +67,7 @@ void watch_large_abort(struct watch_hub *h)
     for (size_t i = 0; i < l->fragment_count; i++) {
         bytes_unref(l->fragments[i].events);
     }
-    unread_count_read(h->config.budget, -(int64_t)l->bytes);
+    memory_count(h->config.budget, MEMORY_READS, -(int64_t)l->bytes);
     watch_group_put(h, l->group);
     free(l->fragments);
     free(l);
@@ -141,7 +142,8 @@ static int watch_large_read_slice(struct watch_large *l)
     mvcc_time_slice_begin(m);
     int err =
         mvcc_history_resume(m, l->revision, l->next_sub, watch_large_visit, l);
-    unread_count_read(l->hub->config.budget, (int64_t)(l->bytes - before));
+    memory_count(l->hub->config.budget, MEMORY_READS,
+                 (int64_t)(l->bytes - before));
     return err;
 }
 
@@ -240,7 +242,7 @@ int watch_large_step(struct watch_hub *h)
         return 0;
     }
     if (h->building == NULL) {
-        if (!unread_has_room(h->config.budget)) {
+        if (memory_pressure(h->config.budget) != PRESSURE_NONE) {
             return ERR_AGAIN;
         }
         h->building = mem_alloc(sizeof *h->building);

@@ -4,6 +4,7 @@
  */
 #include <assert.h>
 
+#include "base/admission/memory.h"
 #include "internal.h"
 #include "proto/proto.h"
 
@@ -223,16 +224,21 @@ static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
         &slot->first; /* the link to the first pair of `revision` */
     int64_t revision = 0;
     uint64_t bytes = 0;
-    /* Thousands of streams may each hold a response, so only a single revision
-     * may then exceed WATCH_FREE_BYTES. */
-    bool is_tight = unread_is_tight(h->config.budget);
+    /* Thousands of streams may each hold a response, so under pressure only a
+     * single revision may be large. */
+    int64_t batch_max = INT64_MAX;
+    if (memory_pressure(h->config.budget) != PRESSURE_NONE) {
+        batch_max =
+            memory_for_responses(h->config.budget) / ADMIT_BATCH_DIVISOR;
+        batch_max = batch_max > WATCH_FREE_BYTES ? batch_max : WATCH_FREE_BYTES;
+    }
     for (uint32_t *link = begin; *link; link = &b->pairs[*link - 1].next) {
         struct watch_event *e = &b->events[b->pairs[*link - 1].event];
         bool is_new = e->mod_revision != revision;
         begin = is_new ? link : begin;
         revision = e->mod_revision;
-        if (is_tight && begin != &slot->first) {
-            bytes_max = WATCH_FREE_BYTES;
+        if (begin != &slot->first && bytes_max > (uint64_t)batch_max) {
+            bytes_max = (uint64_t)batch_max;
         }
         if ((is_new && bytes >= RESPONSE_FULL_BYTES) ||
             (slot->watcher->prev_kv && bytes_max <= WATCH_FREE_BYTES &&
@@ -252,24 +258,20 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     const struct watch_config *c = &h->config;
     struct watch_batch *b = &h->batch;
     struct watcher *w = slot->watcher;
-    bool has_room = unread_has_room(c->budget);
+    enum memory_pressure pressure = memory_pressure(c->budget);
     bool is_live = b->audience == WATCH_LIVE;
     bool is_spent = b->spent->encoding >= c->work_max;
     /* A catch-up pass has few watchers, so each may get a small response. */
-    bool is_rationed = (is_live && is_spent) ||
-                       (!has_room && memory_for_responses(c->budget) <= 0);
-    if (w->stream->blocked || (is_rationed && rank >= WATCH_FREE_WATCHERS) ||
-        (!has_room && unread_is_critical(c->budget))) {
+    if (w->stream->blocked || pressure == PRESSURE_HARD ||
+        (is_live && is_spent && rank >= WATCH_FREE_WATCHERS)) {
         int64_t first = b->events[b->pairs[slot->first - 1].event].mod_revision;
         slot->first = 0;
         return first;
     }
     bool is_single = slot->first == slot->last;
-    bool is_least = is_spent || (!(has_room && is_single) &&
-                                 memory_for_responses(c->budget) <= 0);
-    bool is_short = is_least || !has_room;
+    bool is_short = is_spent || pressure != PRESSURE_NONE;
     uint64_t bytes_max =
-        is_least ? WATCH_FREE_BYTES : WATCH_SHORT_RESPONSE_BYTES;
+        is_spent ? WATCH_FREE_BYTES : WATCH_SHORT_RESPONSE_BYTES;
     int64_t next = is_short || !is_single
                        ? watch_response_fit(h, slot, bytes_max)
                        : INT64_MAX;

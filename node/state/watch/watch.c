@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "internal.h"
@@ -199,7 +200,8 @@ static int64_t watch_choose_pass(struct watch_hub *h)
     looks = looks < WATCH_PASS_LOOKS_MAX ? looks : WATCH_PASS_LOOKS_MAX;
     h->pass_count = 0;
     h->is_turn_of_crowded =
-        !list_empty(&h->crowded) && unread_has_room(h->config.budget) &&
+        !list_empty(&h->crowded) &&
+        memory_pressure(h->config.budget) == PRESSURE_NONE &&
         (!h->is_turn_of_crowded || list_empty(&h->unsynced));
     struct list *queue = h->is_turn_of_crowded ? &h->crowded : &h->unsynced;
     if (h->has_left_out && !h->is_turn_of_crowded) {
@@ -296,7 +298,7 @@ bool watch_wants_catch_up(const struct watch_hub *h)
 bool watch_catch_up(struct watch_hub *h, int *ret_err)
 {
     *ret_err = 0;
-    if (unread_is_critical(h->config.budget)) {
+    if (memory_pressure(h->config.budget) == PRESSURE_HARD) {
         return false;
     }
     int large_err = watch_large_step(h);
@@ -304,7 +306,8 @@ bool watch_catch_up(struct watch_hub *h, int *ret_err)
     if (h->pass_count == 0) {
         *ret_err = large_err == ERR_AGAIN ? 0 : large_err;
         return large_err == 0 && watch_wants_catch_up(h) &&
-               (h->building || unread_has_room(h->config.budget));
+               (h->building ||
+                memory_pressure(h->config.budget) == PRESSURE_NONE);
     }
     struct pass p = {.hub = h, .revision = from - 1};
     struct watch_spent spent = {0};

@@ -33,10 +33,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/admission/memory.h"
 #include "base/bytes.h"
 #include "base/slice.h"
 #include "mvcc/mvcc.h"
+
+struct memory_budget;
 
 struct watch_hub;
 struct watch_stream;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/array.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
@@ -37,7 +38,7 @@ void mvcc_delta_unref(struct mvcc_delta *d)
         return;
     }
     if (d->is_counted) {
-        unread_count_read(d->budget, -(int64_t)d->bytes);
+        memory_count(d->budget, MEMORY_READS, -(int64_t)d->bytes);
     }
     for (size_t i = 0; i < d->rec_count; i++) {
         bytes_unref(mvcc_delta_rec(d, i)->record);

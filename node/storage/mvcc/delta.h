@@ -7,9 +7,10 @@
 #ifndef MVCC_DELTA_H
 #define MVCC_DELTA_H
 
-#include "base/admission/memory.h"
 #include "record.h"
 #include "tree.h"
+
+struct memory_budget;
 
 enum {
     MVCC_CHUNK_RECS = 256,

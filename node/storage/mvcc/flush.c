@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
@@ -241,7 +242,7 @@ void mvcc_delta_discard(struct mvcc *m, struct mvcc_delta *delta)
 {
     if (delta && atomic_load(&delta->refs) > 1) {
         delta->is_counted = true;
-        unread_count_read(delta->budget, (int64_t)delta->bytes);
+        memory_count(delta->budget, MEMORY_READS, (int64_t)delta->bytes);
     }
     struct discard *d = mem_zalloc(sizeof *d);
     d->delta = delta;

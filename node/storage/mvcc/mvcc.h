@@ -21,13 +21,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/admission/memory.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/bytes.h"
 #include "base/slice.h"
 #include "kvdb/kvdb.h"
 #include "snapshot/snapshot.h"
+
+struct memory_budget;
 
 struct mvcc;
 

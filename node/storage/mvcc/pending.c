@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/mem.h"
 #include "base/table.h"
 #include "base/varint.h"
@@ -52,7 +53,8 @@ void mvcc_pending_unref(struct mvcc_pending *p)
     if (p &&
         atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) == 1) {
         if (p->is_counted) {
-            unread_count_read(p->budget, -(int64_t)mvcc_pending_bytes(p));
+            memory_count(p->budget, MEMORY_READS,
+                         -(int64_t)mvcc_pending_bytes(p));
         }
         free(p->slots);
         free(p->places);
@@ -72,7 +74,7 @@ void mvcc_pending_retire(struct mvcc_pending *p)
 {
     if (p) {
         p->is_counted = true;
-        unread_count_read(p->budget, (int64_t)mvcc_pending_bytes(p));
+        memory_count(p->budget, MEMORY_READS, (int64_t)mvcc_pending_bytes(p));
     }
     mvcc_pending_unref(p);
 }

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "internal.h"
 
 enum {

@@ -3,6 +3,7 @@
  * passes their messages to the methods, and collects the responses. See
  * relay.h.
  */
+#include "base/admission/memory.h"
 #include "base/endian.h"
 #include "grpc/relay.h"
 
@@ -42,7 +43,8 @@ void grpc_back_write(struct grpc_call *c, struct h2_chunk *chunk)
         a->first = chunk;
     }
     a->last = chunk;
-    unread_count_used(c->server->config.budget, grpc_relayed_bytes(chunk));
+    memory_count(c->server->config.budget, MEMORY_OUTPUT,
+                 grpc_relayed_bytes(chunk));
     c->sent_bytes += h2_chunk_bytes(chunk);
 }
 

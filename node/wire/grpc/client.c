@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/endian.h"
 #include "base/err.h"
 #include "grpc/local.h"

@@ -37,7 +37,6 @@ void grpc_peer_change_client(struct grpc_conn *gc)
 {
     gc->client = atomic_load(&gc->peer->client);
     conn_set_client(gc->conn, gc->client);
-    grpc_tables_enforce(gc);
 }
 
 void grpc_peer_close(struct grpc_conn *gc)
@@ -94,11 +93,11 @@ struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
                                         : NULL;
 }
 
-void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner)
+void grpc_call_set_conn_owner(const struct grpc_call *c, uint64_t owner)
 {
     struct grpc_peer *p = grpc_call_peer(c);
     if (p) {
-        atomic_store(&p->client, (uintptr_t)owner);
+        atomic_store(&p->client, owner);
     }
 }
 

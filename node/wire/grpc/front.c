@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "base/thread.h"
 #include "grpc/relay.h"
@@ -202,7 +203,8 @@ static void grpc_front_take_answer(struct relay_answer *a)
         grpc_receive_drop_message(c);
     }
     for (struct h2_chunk *k = a->first; k; k = k->next) {
-        unread_count_used(c->server->config.budget, -grpc_relayed_bytes(k));
+        memory_count(c->server->config.budget, MEMORY_OUTPUT,
+                     -grpc_relayed_bytes(k));
     }
     if (grpc_call_alive(c)) {
         grpc_reply_chunks(c, a->first);

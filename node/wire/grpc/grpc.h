@@ -103,8 +103,6 @@ struct grpc_charge {
         response_bytes; /* besides `bytes`; set only while memory is short */
     /* This is the size of the call and its metadata on an I/O thread, or 0. */
     uint32_t relay_bytes;
-    /* This many bytes were sent to a client in this process. */
-    uint64_t local_bytes;
 };
 
 struct grpc_server_config {
@@ -125,10 +123,6 @@ struct grpc_server_config {
     /* The memory of a charged call is freed, which may be long after its end if
      * the client does not read the response. */
     void (*on_released)(void *ctx, const struct grpc_charge *charge);
-    /* Returns whether a charged call's client in this process may copy a
-     * message although memory is short. If this function is NULL, the copy
-     * waits. */
-    bool (*may_copy)(struct grpc_call *call, size_t bytes);
     /* Called for each call before its method (leader and learner checks).
      * false: it has responded with grpc_finish(). May be NULL. */
     bool (*intercept)(void *ctx, struct grpc_call *call);
@@ -233,10 +227,9 @@ struct grpc_conn_state {
 /* The place for the state of the call's connection, where NULL is at first.
  * NULL: the call has no connection. */
 struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c);
-/* Connections with the same owner, which is only compared, take their turns at
- * reading together, and share the limit of tables.c. Until they have an owner,
- * their address stands in for it. */
-void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner);
+/* Connections with the same owner share their turns at reading. The first owner
+ * is the hash of the address. */
+void grpc_call_set_conn_owner(const struct grpc_call *c, uint64_t owner);
 struct grpc_conn_info {
     const char *remote;
     struct slice common_name;

@@ -48,7 +48,7 @@ static void grpc_hold_enqueue(struct grpc_call *c)
     if (!c->is_queued) {
         c->is_queued = true;
         c->turn.run = grpc_hold_take_turn;
-        loop_await_turn(c->server->loop, &c->turn, grpc_buffered_client_of(c));
+        loop_await_turn(c->server->loop, &c->turn, grpc_call_owner(c));
     }
 }
 

@@ -4,9 +4,9 @@
 
 #include <pthread.h>
 
+#include "base/admission/account.h"
 #include "base/admission/fair_queue.h"
 #include "base/table.h"
-#include "base/tally.h"
 #include "grpc/grpc.h"
 #include "grpc/reader.h"
 #include "grpc/wheel.h"
@@ -40,6 +40,9 @@ enum {
     /* While a thread has fewer calls, those without a message are not counted.
      */
     GRPC_FEW_CALLS = 1024,
+    /* A client can choose stream IDs that collide in nghttp2's table. With more
+       streams than this, a full read could then take over 100 ms. */
+    GRPC_SLOW_STREAMS = 2048,
     GRPC_STOP_MS = 800,
     GRPC_COMMON_NAME_MAX = 64 << 10,
     GRPC_STRIKES_MAX = 2,
@@ -127,7 +130,7 @@ struct grpc_call {
     struct buf held;     /* bidi stream: bytes received while paused */
     size_t held_at;      /* bytes at the front of `held` that are delivered */
     struct waiter turn;
-    struct tally_part buffered; /* This is in bytes; see buffered.c. */
+    struct memory_holder buffered; /* the buffers of a paused stream */
     /* Other calls: the message received while held. */
     struct slice held_message;
     bool is_awaited; /* see grpc_call_await_message() */
@@ -182,7 +185,6 @@ struct grpc_conn {
     uint32_t sent_at_ping; /* number of frames sent by then */
     struct grpc_peer *peer;
     uint64_t client;       /* this thread's copy of peer->client */
-    size_t table_bytes;    /* see tables.c */
     uint32_t upload_round; /* the last one in which it had a reservation */
     uint8_t strikes;
     bool is_pinging; /* our PING is not acknowledged yet */
@@ -211,18 +213,17 @@ struct grpc_server {
     struct timer *local_timer;
     size_t head_bytes;   /* This is the sum over all calls. */
     size_t local_queued; /* the responses that local clients have not got */
-    int64_t local_bytes; /* the part of unread.used that local calls hold */
+    int64_t local_bytes; /* the part of MEMORY_OUTPUT that local calls hold */
     struct grpc_call *free_calls;
     uint32_t free_call_count;
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
     size_t pinned_bytes;   /* partial bytes that cannot be evicted */
-    uint32_t waits_before; /* unread.waits at the last check */
+    uint32_t waits_before; /* memory_budget.waits at the last check */
     bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
     struct list partials;  /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
-    struct tally buffered;
     struct grpc_uploads uploads;
     /* The work of gzip in the pass that began at this time. */
     size_t gzip_bytes;
@@ -300,6 +301,8 @@ void grpc_head_done(struct h2_stream *st, bool is_trailers);
 bool grpc_page_begin(struct grpc_call *c);
 
 /* partial.c */
+/* The owner of the call or, if that is unknown, of its connection. */
+uint64_t grpc_call_owner(const struct grpc_call *c);
 /* Counts the call's buffers as partial or, while it is paused, as buffered. */
 bool grpc_call_count_partial(struct grpc_call *c);
 /* Counts a call whose head is complete as a request that is still arriving,
@@ -313,12 +316,6 @@ uint32_t grpc_upload_window(const struct grpc_server *s); /* a new stream's */
 void grpc_upload_check(struct grpc_call *c);
 void grpc_upload_forget(struct grpc_call *c);
 void grpc_upload_on_timer(void *server);
-
-/* buffered.c */
-/* A hash of the call's tenant or, if that is unknown, of its address. */
-uint64_t grpc_buffered_client_of(const struct grpc_call *c);
-/* Sets the memory of a paused stream's buffers. False: they do not fit. */
-bool grpc_buffered_count(struct grpc_call *c, size_t bytes);
 
 /* hold.c */
 /* Removes the call from the line in which resumed streams wait. */
@@ -388,11 +385,5 @@ static inline struct slice grpc_status_shorten(struct slice s)
 }
 /* Shortens a string, and quotes it like Go's %q. */
 const char *grpc_status_quote(struct arena *a, struct slice s);
-
-/* tables.c: call after each read. */
-void grpc_tables_count(struct grpc_conn *gc);
-/* Closes other connections of this one's client while it is above its limit. */
-void grpc_tables_enforce(struct grpc_conn *gc);
-void grpc_tables_forget(struct grpc_conn *gc);
 
 #endif

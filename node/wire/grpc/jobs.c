@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/clock.h"
 #include "grpc/relay.h"
 
@@ -123,7 +124,7 @@ static bool grpc_job_give_back(void *first_owner, struct waiter *waiter)
     if (memory_view_has_expired(budget, clock_rough_ms() - w->queued_ms)) {
         c->must_yield = GRPC_MUST_RETURN;
     } else if (waiter->owner == *(uint64_t *)first_owner
-                   ? unread_has_room(budget)
+                   ? memory_pressure(budget) == PRESSURE_NONE
                    : memory_admits_read(budget)) {
         return false;
     } else {
@@ -146,7 +147,7 @@ void grpc_jobs_on_timer(void *ctx)
     struct grpc_front *f = ctx;
     struct memory_budget *budget = f->server->config.budget;
     grpc_jobs_begin_new(f);
-    bool may_grow = unread_has_room(budget);
+    bool may_grow = memory_pressure(budget) == PRESSURE_NONE;
     if (may_grow) {
         fair_queue_run_slice(&f->jobs, !memory_admits_read(budget),
                              clock_rough_ms());

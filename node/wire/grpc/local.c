@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/clock.h"
 #include "base/endian.h"
 #include "grpc/client.h"
@@ -102,7 +103,6 @@ void grpc_local_write(struct grpc_local *l, struct h2_chunk *chunk)
     l->last = &chunk->next;
     l->queued += h2_chunk_bytes(chunk);
     l->server->local_queued += h2_chunk_bytes(chunk);
-    l->call->charge.local_bytes += h2_chunk_bytes(chunk);
     h2_chunk_count(chunk, &l->output);
     grpc_local_report(l);
     grpc_slow_readers_watch(l->server);
@@ -190,23 +190,16 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
     return l->client->channel && !l->client->channel->is_paused;
 }
 
-/* Copies wait only for memory that closing stalled connections can free, and
- * that happens only above the limit. One tenant can keep that memory in use for
- * long, so the server's owner may still grant a copy. */
-static bool grpc_local_find_memory(struct grpc_call *c, size_t bytes)
+/* A copy waits only for its own tenant's HTTP clients, which either read or are
+ * disconnected. */
+static bool grpc_local_find_memory(struct grpc_call *c)
 {
-    const struct grpc_server *s = c->server;
-    struct memory_budget *u = s->config.budget;
-    if (u == NULL || memory_for_responses(u) > u->share ||
-        atomic_load(&u->used) - s->local_bytes <=
-            (memory_is_strict(u) ? u->share
-                                 : u->share / UNREAD_GRANTED_DIVISOR) ||
-        unread_has_room(u) ||
-        (s->config.may_copy && c->charge.account &&
-         s->config.may_copy(c, bytes))) {
+    struct memory_budget *budget = c->server->config.budget;
+    if (memory_pressure(budget) == PRESSURE_NONE ||
+        account_allows_http_output(budget, c->charge.owner)) {
         return true;
     }
-    memory_note_wait(u);
+    memory_note_wait(budget);
     return false;
 }
 
@@ -226,10 +219,11 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
     uint64_t bytes =
         (uint64_t)get_be32(chunk->data + 1) *
         (grpc_call_is_unary(l->call) ? UNARY_COPIES : STREAM_COPIES);
-    int64_t stuck = (int64_t)s->local_queued, most = s->local_bytes + u->shared;
+    int64_t stuck = (int64_t)s->local_queued,
+            most = s->local_bytes + u->bytes[MEMORY_SHARED_OUTPUT];
     return memory_request(u, bytes,
-                          -u->begun - (stuck < most ? stuck : most)) ==
-           MEMORY_WAIT;
+                          -u->bytes[MEMORY_READS] -
+                              (stuck < most ? stuck : most)) == MEMORY_WAIT;
 }
 
 static bool grpc_local_wait(struct grpc_local *l)
@@ -264,7 +258,7 @@ static bool grpc_local_may_copy(struct grpc_local *l,
         s->copies_end_ms = now_ms + ADMIT_PASS_MS;
     }
     if (s->copied_bytes < ADMIT_LARGE_BYTES && now_ms < s->copies_end_ms &&
-        (is_small || grpc_local_find_memory(l->call, bytes))) {
+        (is_small || grpc_local_find_memory(l->call))) {
         s->copied_bytes += bytes + ADMIT_TINY_BYTES;
         return true;
     }
@@ -366,7 +360,7 @@ void grpc_local_close_stalled(struct grpc_server *s)
         l->output.is_held_back = grpc_local_is_reading(l);
         grpc_local_report(l);
         if (l->output.is_held_back) {
-            l->output.stalled = 0;
+            l->output.stalled_ms = 0;
         } else if (slow_reader_must_close(s->config.budget, &l->output,
                                           l->delivered)) {
             struct slice client = grpc_call_metadata(l->call, GRPC_CLIENT_KEY);

@@ -4,60 +4,44 @@
  * not known yet, so when the reserve runs low too, the oldest are rejected. So
  * are large ones that take long while the node is short of memory.
  */
+#include "base/admission/memory.h"
 #include "grpc/internal.h"
 
-enum {
-    /* For example a call whose message follows in the same packet. */
-    TINY_BYTES = 16 << 10,
-    STALE_MS = 2000,
-    STALE_CHECK_MS = 500,
-    /* This fraction of the limit does not depend on the node's other memory. */
-    GRANTED_DIVISOR = 8,
-};
-
-/* The reserve is 4/16 of the limit. Half of it starts the eviction. The last
- * quarter is for tiny requests, in case an eviction cannot free enough. */
-static size_t grpc_partial_limit(const struct grpc_server *s, size_t sixteenths)
+/* On a small node, the limit is most of the memory, so without configured
+ * limits the budget is at most two shares. Uploads that wait do not grow. */
+static bool grpc_partial_allows_large(const struct grpc_server *s)
 {
-    return s->partial_bytes_max + s->partial_bytes_max / 16 * sixteenths;
-}
-
-/* While the node's memory is full, the limit is halved, as far as evictions can
- * achieve that. */
-static bool grpc_partial_exceeds(const struct grpc_server *s, size_t sixteenths)
-{
-    size_t limit = grpc_partial_limit(s, sixteenths);
-    size_t reserve = limit - s->partial_bytes_max;
-    bool is_over_budget = s->partial_bytes > limit ||
-                          (s->partial_bytes > limit / 2 &&
-                           s->partial_bytes > s->pinned_bytes + reserve / 2 &&
-                           unread_is_full(s->config.budget));
-    const struct memory_budget *u = s->config.budget;
-    /* On a small node, the limit is most of the memory. Uploads that wait do
-     * not grow, so they get some more. */
-    if (sixteenths == 0 && !memory_is_strict(u)) {
-        size_t max = (size_t)u->share, waiting = s->uploads.waiting_bytes;
-        is_over_budget |=
-            s->partial_bytes > 2 * max + (waiting < max ? waiting : max);
+    struct memory_budget *b = s->config.budget;
+    bool is_in_budget = s->partial_bytes <= s->partial_bytes_max;
+    if (!memory_is_strict(b)) {
+        size_t share = (size_t)b->share, waiting = s->uploads.waiting_bytes;
+        is_in_budget &=
+            s->partial_bytes <= 2 * share + (waiting < share ? waiting : share);
     }
-    /* Rejecting small requests cannot make up for pinned ones. The division
-     * makes evictions begin before new requests are rejected. */
-    return sixteenths ? !memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
-                                       (s->partial_bytes - s->pinned_bytes) /
-                                           sixteenths,
-                                       !is_over_budget)
-                      : !memory_allows(s->config.budget, MEMORY_LARGE_REQUEST,
-                                       s->partial_bytes, !is_over_budget);
+    return memory_allows(b, MEMORY_LARGE_REQUEST, s->partial_bytes,
+                         is_in_budget);
 }
 
+/* Whether small requests fit into one or both halves of their reserve.
+ * Rejecting them cannot make up for pinned requests. */
+static bool grpc_partial_allows_small(const struct grpc_server *s,
+                                      size_t halves)
+{
+    size_t reserve = s->partial_bytes_max / ADMIT_RESERVE_DIVISOR / 2 * halves;
+    return memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
+                         (s->partial_bytes - s->pinned_bytes) / (2 * halves),
+                         s->partial_bytes <= s->partial_bytes_max + reserve);
+}
+
+/* Evictions begin before new requests are rejected. */
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
 {
-    return grpc_partial_exceeds(s, 2);
+    return !grpc_partial_allows_small(s, 1);
 }
 
 static bool grpc_partial_exceeds_grant(const struct grpc_server *s)
 {
-    return s->partial_bytes > s->partial_bytes_max / GRANTED_DIVISOR;
+    return s->partial_bytes > s->partial_bytes_max / ADMIT_SHARE_DIVISOR;
 }
 
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
@@ -72,7 +56,7 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         list_remove(&p->link);
     }
     int64_t more = (int64_t)bytes - (int64_t)p->bytes;
-    unread_count_others(s->is_freed ? NULL : s->config.budget, more);
+    memory_count(s->is_freed ? NULL : s->config.budget, MEMORY_INPUT, more);
     s->partial_bytes += (size_t)more;
     s->pinned_bytes += (evict ? 0 : bytes) - (p->evict ? 0 : p->bytes);
     p->bytes = bytes;
@@ -84,17 +68,13 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         s->checks_stale = true;
         s->waits_before =
             s->config.budget ? atomic_load(&s->config.budget->waits) : 0;
-        timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
+        timer_start(s->eviction_timer, 2 * ADMIT_CHECK_MS, 0);
     }
-    if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES &&
-        grpc_partial_exceeds_grant(s) && unread_is_full(s->config.budget)) {
-        return false;
+    if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES) {
+        return grpc_partial_allows_large(s);
     }
-    if (bytes <= TINY_BYTES || more <= 0) {
-        return s->partial_bytes <= grpc_partial_limit(s, 4) ||
-               !grpc_partial_exceeds(s, 4);
-    }
-    return !grpc_partial_exceeds(s, bytes <= GRPC_PARTIAL_SMALL_BYTES ? 3 : 0);
+    return s->partial_bytes <= s->partial_bytes_max ||
+           grpc_partial_allows_small(s, 2);
 }
 
 /* The next request to reject; NULL: none. `has_waited`: another request has
@@ -104,16 +84,14 @@ static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
 {
     const struct memory_budget *u = s->config.budget;
     bool is_crowded = grpc_partial_is_crowded(s);
-    bool is_short = u && grpc_partial_exceeds_grant(s) &&
-                    (unread_is_full(u) ||
-                     (has_waited &&
-                      unread_spare(u) <
-                          (memory_is_strict(u) ? 3 * u->share : u->share / 2)));
+    bool is_short =
+        u && grpc_partial_exceeds_grant(s) && has_waited &&
+        memory_available(u) < memory_margin(u, MEMORY_LASTING, true);
     list_each(it, next, &s->partials)
     {
         struct grpc_partial *p = container_of(it, struct grpc_partial, link);
-        bool is_stale =
-            is_short && loop_now_ms(s->loop) - p->since_ms >= STALE_MS;
+        bool is_stale = is_short && loop_now_ms(s->loop) - p->since_ms >=
+                                        2 * ADMIT_STALL_MS;
         if (!is_crowded && !is_stale) {
             break;
         }
@@ -157,7 +135,7 @@ void grpc_partial_evict(void *server)
     }
     s->checks_stale = grpc_partial_exceeds_grant(s);
     if (s->checks_stale) {
-        timer_start(s->eviction_timer, STALE_CHECK_MS, 0);
+        timer_start(s->eviction_timer, 2 * ADMIT_CHECK_MS, 0);
     }
 }
 
@@ -176,14 +154,33 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
     return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
 }
 
+uint64_t grpc_call_owner(const struct grpc_call *c)
+{
+    return c->charge.owner || c->conn == NULL ? c->charge.owner
+                                              : c->conn->client;
+}
+
+/* The messages of a paused stream wait for the node, so they are charged to
+ * their tenant and never evicted. False: they do not fit. */
+static bool grpc_call_count_buffered(struct grpc_call *c, size_t bytes)
+{
+    struct memory_budget *budget = c->server->config.budget;
+    const struct account_request r = {.owner = grpc_call_owner(c),
+                                      .kind = MEMORY_WAITING,
+                                      .is_small = bytes <= ADMIT_SMALL_BYTES};
+    bool grows = bytes > c->buffered.bytes;
+    account_hold(budget, &c->buffered, r.owner, r.kind, bytes);
+    return !grows || account_allows(budget, &r);
+}
+
 /* The small buffer that a stream keeps between messages does not count. */
 bool grpc_call_count_partial(struct grpc_call *c)
 {
     size_t body = c->reader.body.size ? c->reader.body.capacity : 0;
     size_t buffers = c->is_delivered ? 0 : body + c->copy.capacity;
-    bool fits =
-        !(c->is_paused || c->buffered.amount) ||
-        grpc_buffered_count(c, c->is_paused ? buffers + c->held.capacity : 0);
+    bool fits = !(c->is_paused || c->buffered.bytes) ||
+                grpc_call_count_buffered(
+                    c, c->is_paused ? buffers + c->held.capacity : 0);
     size_t bytes = (c->is_paused ? 0 : buffers) + c->head_bytes;
     bool is_awaited = c->is_awaited && !c->has_message && !c->is_finished;
     bytes += is_awaited ? grpc_call_awaited_bytes(c) : 0;

@@ -1,4 +1,5 @@
 /* Passes the messages of a request to the method's on_message. */
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "grpc/relay.h"
 

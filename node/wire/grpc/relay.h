@@ -15,6 +15,7 @@
 #ifndef GRPC_RELAY_H
 #define GRPC_RELAY_H
 
+#include "base/admission/thresholds.h"
 #include "base/mailbox.h"
 #include "grpc/internal.h"
 

@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "grpc/local.h"
 #include "grpc/relay.h"
@@ -137,7 +138,9 @@ static void grpc_server_on_data(void *ctx, struct slice data)
     } else if (conn_backlog(gc->conn)) {
         grpc_slow_readers_note_backlog(gc);
     }
-    grpc_tables_count(gc);
+    if (h2_conn_stream_count_peak(gc->h2) >= GRPC_SLOW_STREAMS) {
+        conn_read_little(gc->conn);
+    }
     if (gc->server->front) {
         grpc_front_check(gc->server->front);
     }
@@ -195,8 +198,8 @@ static void grpc_server_free_conn(struct grpc_conn *gc)
     grpc_peer_close(gc);
     list_remove(&gc->link);
     gc->server->stats.connection_count--;
-    unread_count_others(gc->server->config.budget, -GRPC_CONNECTION_BYTES);
-    grpc_tables_forget(gc);
+    memory_count(gc->server->config.budget, MEMORY_CONNECTIONS,
+                 -GRPC_CONNECTION_BYTES);
     gc->server->stats.closed_count++;
     free(gc);
 }
@@ -328,7 +331,7 @@ void grpc_server_accept_here(struct grpc_server *s, struct conn *c)
     gc->h2 = h2_conn_new(&config);
     list_append(&s->conns, &gc->link);
     s->stats.connection_count++;
-    unread_count_others(s->config.budget, GRPC_CONNECTION_BYTES);
+    memory_count(s->config.budget, MEMORY_CONNECTIONS, GRPC_CONNECTION_BYTES);
     conn_set_handler(c, &handler, gc);
     if (s->config.keepalive_interval_ms) {
         gc->keepalive = timer_new(s->loop, grpc_server_on_keepalive, gc);
@@ -396,7 +399,6 @@ void grpc_server_release_if_unused(struct grpc_server *s)
     }
     struct grpc_front *f = s->front;
     pthread_mutex_destroy(&s->peers_mutex);
-    tally_release(&s->buffered);
     fair_queue_release(&s->waiting_locals);
     free(s->slots);
     free(s->method_stats);

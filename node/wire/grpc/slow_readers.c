@@ -2,6 +2,7 @@
  * Closes connections whose clients do not read, when all unread responses
  * together exceed their limit (base/admission/memory.h).
  */
+#include "base/admission/memory.h"
 #include "grpc/local.h"
 
 /* Another thread may exceed the limit later, so the checks continue for as long
@@ -19,7 +20,7 @@ static void grpc_slow_readers_pause(struct grpc_conn *gc)
     /* A call that has ended keeps its memory until its last frame is sent. */
     h2_conn_count_frames(gc->h2, ADMIT_CALL_BYTES);
     if (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
-        !unread_has_room(gc->server->config.budget)) {
+        memory_pressure(gc->server->config.budget) != PRESSURE_NONE) {
         gc->is_paused = true;
         conn_pause(gc->conn, true);
     }
@@ -30,7 +31,7 @@ void grpc_slow_readers_note_backlog(struct grpc_conn *gc)
     struct grpc_server *s = gc->server;
     grpc_slow_readers_pause(gc);
     grpc_slow_readers_watch(s);
-    if (unread_has_room(s->config.budget)) {
+    if (memory_pressure(s->config.budget) == PRESSURE_NONE) {
         return;
     }
     /* Otherwise each connection with a full socket could open the calls of one
@@ -51,7 +52,7 @@ void grpc_slow_readers_check(void *server)
         s->is_checking = false;
         timer_stop(s->slow_reader_timer);
     }
-    if (unread_has_room(s->config.budget)) {
+    if (memory_pressure(s->config.budget) == PRESSURE_NONE) {
         return;
     }
     list_each(it, safe, &s->conns)

@@ -3,6 +3,7 @@
  * a request that exceeds the initial window of its stream. Its client keeps the
  * rest until the node has room, and widens the window.
  */
+#include "base/admission/memory.h"
 #include "grpc/internal.h"
 
 enum {

@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/admission/memory.h"
+#include "base/admission/slow_reader.h"
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/bytes.h"

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/admission/memory.h"
 #include "base/err.h"
 #include "h2/internal.h"
 

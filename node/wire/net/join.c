@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/admission/memory.h"
+#include "base/admission/slow_reader.h"
 #include "net/internal.h"
 
 enum {
@@ -43,7 +45,8 @@ static size_t net_join_unsent(const struct side *s)
 static void net_join_count_input(struct side *s)
 {
     size_t bytes = net_join_unsent(s->other);
-    unread_count_others(s->limit, (int64_t)bytes - (int64_t)s->input_bytes);
+    memory_count(s->limit, MEMORY_INPUT,
+                 (int64_t)bytes - (int64_t)s->input_bytes);
     s->input_bytes = bytes;
 }
 
@@ -83,7 +86,7 @@ static void net_join_check_client(void *ctx)
         conn_close(s->other->conn, false);
     } else if (net_join_has_hung_up(s)) {
         conn_close(s->conn, false);
-    } else if (!unread_has_room(s->limit) &&
+    } else if (memory_pressure(s->limit) != PRESSURE_NONE &&
                slow_reader_must_close(s->limit, &s->output,
                                       s->queued - s->output.bytes)) {
         slow_reader_log(s->limit, conn_remote(s->conn), s->output.bytes);
@@ -101,8 +104,9 @@ static void net_join_on_data(void *ctx, struct slice data)
     to->conn->loop->backlog_bytes += data.size;
     conn_want_flush(to->conn);
     to->queued += data.size;
-    if (net_join_unsent(to) >
-        (unread_has_room(to->limit) ? conn_flush_bytes(to->conn) : 0)) {
+    if (net_join_unsent(to) > (memory_pressure(to->limit) == PRESSURE_NONE
+                                   ? conn_flush_bytes(to->conn)
+                                   : 0)) {
         s->is_paused = true;
         conn_pause(s->conn, true);
     }

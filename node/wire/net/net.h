@@ -21,9 +21,10 @@
 #include <uv.h>
 
 #include "base/admission/fair_queue.h"
-#include "base/admission/memory.h"
 #include "base/buf.h"
 #include "base/list.h"
+
+struct memory_budget;
 
 struct loop;
 

@@ -162,11 +162,12 @@ const char *liveness_find_leak(const struct node *n)
     struct watch_stats watches;
     watch_get_stats(n->store.watch, &watches);
     CHECK(watches.stream_count || watches.watcher_count || watches.key_bytes);
-    CHECK(u->used || u->shared || u->queued || u->begun || u->holders);
+    for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++) {
+        CHECK(kind != MEMORY_STORE && u->bytes[kind]);
+    }
+    CHECK(u->queued || u->holders || u->accounts.count);
     CHECK(u->promised || u->uploads);
-    CHECK(u->others - a->passes.reported_bytes);
-    CHECK(a->writes.work || a->writes.memory || a->writes.space);
-    CHECK(a->tenants.call_bytes);
+    CHECK(a->writes.gate.work || a->writes.memory || a->writes.space);
     CHECK(!list_empty(&a->calls) || !list_empty(&a->streams));
     CHECK(!list_empty(&a->waits) || !list_empty(&a->detached));
     CHECK(!fair_queue_is_idle(&a->slices));
@@ -177,7 +178,7 @@ const char *liveness_find_leak(const struct node *n)
                            offsetof(struct api_tenant, in_all));
         CHECK(t->stream_count || t->watch_count || t->renewal_count);
         CHECK(t->call_count || t->call_bytes || t->response_bytes);
-        CHECK(t->writes.work || t->writes.added || t->writes.leased);
+        CHECK(t->writes.load.work || t->writes.added || t->writes.leased);
         CHECK(t->writes.lease_count);
     }
     for (size_t i = 0; i < QUEUE_INPUT; i++) {

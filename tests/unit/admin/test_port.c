@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/port.h"
+#include "base/admission/memory.h"
 #include "base/mem.h"
 #include "net/net.h"
 

@@ -35,7 +35,7 @@ struct grpc_call {
     bool discards;
     const char *common_name;
     struct grpc_conn_state **conn; /* NULL: the call has no connection */
-    const void *conn_owner;
+    uint64_t conn_owner;
     bool closes_conn;
     const char *address; /* NULL: a client at a Unix socket */
     int thread; /* the connection's I/O thread, from 1 on; 0: the loop */
@@ -157,7 +157,7 @@ struct grpc_conn_state **grpc_call_conn_state(const struct grpc_call *c)
 {
     return c->conn;
 }
-void grpc_call_set_conn_owner(const struct grpc_call *c, const void *owner)
+void grpc_call_set_conn_owner(const struct grpc_call *c, uint64_t owner)
 {
     ((struct grpc_call *)(uintptr_t)c)->conn_owner = owner;
 }

@@ -57,7 +57,7 @@ static void expect_little_kept(struct grpc_call *c, const void *request,
         api_later_fire(fake.api);
     }
     assert_int_equal(c->code, code);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
     buf_release(&c->sent);
     size_t before = __sanitizer_get_current_allocated_bytes();
     call_end(c);

@@ -34,9 +34,9 @@ static void put_entry_is_canonical(void **state)
     assert_int_equal(p->type, RAFT_ENTRY_NORMAL);
     /* The proposal outlives a canceled call, and so does its reservation. */
     call_end(&c);
-    assert_true(fake.api->writes.work > 0);
+    assert_true(fake.api->writes.gate.work > 0);
     fail_proposals(ERR_DROPPED);
-    assert_int_equal(fake.api->writes.work, 0);
+    assert_int_equal(fake.api->writes.gate.work, 0);
 }
 
 /* The size limit includes the id that the server adds to the request. */

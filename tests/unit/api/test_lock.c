@@ -240,7 +240,7 @@ static void a_name_with_too_many_keys_is_rejected(void **state)
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
     grant(1);
-    fake.api->config.write_work_max = 200 * MVCC_ROW_WORK;
+    fake.api->writes.gate.limit = 200 * MVCC_ROW_WORK;
     uint64_t before = mvcc_work(fake.store.mvcc);
     lock_begin(&c, "r", 1);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);

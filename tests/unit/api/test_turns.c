@@ -24,7 +24,7 @@ static int turns_set_up(void **state)
 
 static int turns_tear_down(void **state)
 {
-    assert_int_equal(fake.api->tenants.call_bytes, 0);
+    assert_int_equal(budget.bytes[MEMORY_CALLS], 0);
     return world_free(state);
 }
 
@@ -71,7 +71,7 @@ static void check_work_of_list(const char *path, const void *request)
 static void check_large_responses(const char *path, const void *request)
 {
     enum { OTHERS = 10 };
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     for (int i = 0; i < CALLS; i++) {
         send_from(&calls[i], i < CALLS - OTHERS ? "a" : "b", path, request);
     }
@@ -79,7 +79,7 @@ static void check_large_responses(const char *path, const void *request)
     api_later_fire(fake.api);
     assert_in_range(count_finished(GRPC_OK), 2, 8); /* two allowances */
 
-    budget.used = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     api_later_fire(fake.api);
     assert_true(calls[CALLS - 1].finished);
     assert_false(calls[CALLS / 2].finished);
@@ -195,7 +195,7 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         assert_true(api_intercept(fake.api, &c));
         c.queued = 2 * ADMIT_TINY_BYTES;
         for (int is_short = 0; is_short < 2; is_short++) {
-            budget.used = budget.share + is_short;
+            budget.bytes[MEMORY_OUTPUT] = budget.share + is_short;
             call_pb(&c, requests[i]);
             assert_int_equal(c.is_held, is_short);
         }
@@ -223,10 +223,10 @@ static void check_served_in_a_shortage(const char *path, const void *request,
 {
     enum { COUNT = 20, STEP_MS = 100 };
     int served = 0;
-    budget.used = used;
+    budget.bytes[MEMORY_OUTPUT] = used;
     for (int i = 0; i < COUNT; i++) {
         send_from(&calls[i], "b", path, request);
-        calls[i].charge.local_bytes = is_over_http ? UINT32_MAX : 0;
+        calls[i].is_local = is_over_http;
     }
     confirm_reads(0);
     bool has_ended[COUNT] = {0};
@@ -248,7 +248,7 @@ static void check_served_in_a_shortage(const char *path, const void *request,
 static void a_client_that_reads_is_served_during_a_shortage(void **state)
 {
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
-    const int64_t above_ceiling = UNREAD_CEILING_FACTOR * budget.share + 1;
+    const int64_t above_ceiling = 4 * budget.share + 1;
     q.key = data_of("e/1");
     check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.share + 1,
                                false);
@@ -278,35 +278,37 @@ static void short_lists_over_http_do_not_use_up_the_allowance(void **state)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     q.serializable = true;
-    budget.used = 2 * budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = 2 * budget.share + 1;
     for (int i = 0; i < 10; i++) {
         send_from(&calls[i], "b", "/etcdserverpb.KV/RangeStream", &q);
-        /* The clock stands still, so no allowance returns with time. */
+        calls[i].is_local = true;
         for (int pass = 0; pass < 10 && !calls[i].finished; pass++) {
             api_later_fire(fake.api);
         }
         assert_true(calls[i].finished);
-        calls[i].charge.local_bytes = 100;
         call_end(&calls[i]);
     }
 }
 
-static void each_tenant_may_copy_at_its_own_rate(void **state)
+static void unread_http_responses_delay_only_their_tenant(void **state)
 {
-    enum { BYTES = 1500000 };
+    struct memory_holder unread = {0};
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.key = data_of("e/1");
-    send_from(&calls[0], "a", "/etcdserverpb.KV/Range", &q);
-    send_from(&calls[1], "b", "/etcdserverpb.KV/Range", &q);
-    assert_true(api_may_copy(&calls[0], BYTES));
-    assert_false(api_may_copy(&calls[0], BYTES));
-    /* The tenant's reads have used up their own rate. */
-    api_charged_tenant(&calls[1])->http_until_ms = UINT32_MAX;
-    assert_false(api_may_copy(&calls[1], 100 * BYTES));
-    assert_true(api_may_copy(&calls[1], BYTES));
-    tick(BYTES / 1000);
-    assert_true(api_may_copy(&calls[0], BYTES));
+    budget.bytes[MEMORY_OUTPUT] = 3 * budget.share;
+    account_hold(&budget, &unread, table_hash(slice_str("a")),
+                 MEMORY_HTTP_OUTPUT, 3 * (uint64_t)budget.share);
+    for (int i = 0; i < 2; i++) {
+        send_from(&calls[i], i ? "b" : "a", "/etcdserverpb.KV/Range", &q);
+        calls[i].is_local = true;
+    }
     confirm_reads(0);
+    api_later_fire(fake.api);
+    assert_true(!calls[0].finished && calls[1].finished);
+    account_release(&unread, MEMORY_HTTP_OUTPUT);
+    api_later_fire(fake.api);
+    api_later_fire(fake.api);
+    assert_int_equal(count_finished(GRPC_OK), 2);
     call_end(&calls[0]);
     call_end(&calls[1]);
 }
@@ -320,7 +322,7 @@ static void check_begun_read(const char *path, int thread)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     q.serializable = true;
-    budget.used = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     call_init(&c, path);
     c.thread = thread;
     c.discards = true;
@@ -328,7 +330,7 @@ static void check_begun_read(const char *path, int thread)
     call_pb(&c, &q);
     assert_true(thread == 0 || !c.work(&c, c.work_ctx));
     assert_false(c.finished);
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     if (thread) {
         c.must_yield = GRPC_MAY_RETURN;
         assert_true(c.work(&c, c.work_ctx));
@@ -374,7 +376,7 @@ static void views_of_unflushed_keys_count_as_memory_and_work(void **state)
         }
     }
     end_calls();
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 static void flushed_changes_count_while_a_view_keeps_them(void **state)
@@ -387,14 +389,14 @@ static void flushed_changes_count_while_a_view_keeps_them(void **state)
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
     call_pb(&c, &q);
-    assert_in_range(budget.begun, 0, 1000);
+    assert_in_range(budget.bytes[MEMORY_READS], 0, 1000);
     store_flush(&fake.store);
-    assert_true(budget.begun > VALUE_BYTES);
+    assert_true(budget.bytes[MEMORY_READS] > VALUE_BYTES);
     while (!c.work(&c, c.work_ctx)) {
     }
     call_end(&c);
     kvdb_drain(fake.store.db);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 static Pb__RangeRequest small_keys(void)
@@ -492,14 +494,14 @@ static void a_replaced_pending_index_counts_while_a_view_keeps_it(void **state)
     call_init(&c, "/etcdserverpb.KV/Range");
     c.thread = 1;
     call_pb(&c, &q);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
     put_small_keys("t/", 1);
     flush_records();
-    assert_true(budget.begun > KEYS * 10);
+    assert_true(budget.bytes[MEMORY_READS] > KEYS * 10);
     while (!c.work(&c, c.work_ctx)) {
     }
     call_end(&c);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 static void a_large_read_does_not_hold_up_another_tenant(void **state)
@@ -511,11 +513,11 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     q.range_end = data_of("s/13");
     send_from(&small, "b", "/etcdserverpb.KV/Range", &q);
     assert_false(small.finished);
-    budget.begun += budget.share;
+    budget.bytes[MEMORY_READS] += budget.share;
     while (!small.finished && !large.finished) {
         api_later_fire(fake.api);
     }
-    budget.begun -= budget.share;
+    budget.bytes[MEMORY_READS] -= budget.share;
     assert_false(large.finished);
     assert_int_equal(small.code, GRPC_OK);
     call_end(&large);
@@ -536,7 +538,7 @@ static void put_large_values(void)
 
 static bool take_the_free_memory(struct waiter *w)
 {
-    budget.begun += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.share + 1;
     return true;
 }
 
@@ -552,19 +554,19 @@ static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
     send_from(&first, "b", "/etcdserverpb.KV/Range", &q);
     q.key = data_of("l");
     q.range_end = data_of("m");
-    budget.begun += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.share + 1;
     send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
     while (api_turn_give(fake.api, QUEUE_READ)) {
     }
     assert_true(api_turns_need_memory(fake.api));
 
-    budget.begun -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.share + 1;
     list_init(&other.link);
     api_turn_await(&first, QUEUE_READ, &other, take_the_free_memory);
     for (int i = 0; i < CALLS; i++) {
         api_later_fire(fake.api);
     }
-    budget.begun -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.share + 1;
     assert_true(large.finished);
     assert_int_equal(large.code, GRPC_OK);
     call_end(&large);
@@ -580,7 +582,7 @@ static void use_up_the_allowance(void)
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.serializable = true;
     q.key = data_of("e/1");
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     for (int i = 0; i < CALLS - 1; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Range", &q);
     }
@@ -651,8 +653,9 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     assert_false(c.finished);
     assert_in_range(c.sent.size, early_bytes_min, ADMIT_SMALL_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
-    assert_int_equal(budget.begun + budget.used, budget.share + 1);
-    budget.used = 0;
+    assert_int_equal(budget.bytes[MEMORY_READS] + budget.bytes[MEMORY_OUTPUT],
+                     budget.share + 1);
+    budget.bytes[MEMORY_OUTPUT] = 0;
     run_passes();
     assert_true(c.finished && c.code == GRPC_OK);
     assert_int_equal(count_streamed_keys(&c), key_count);
@@ -689,9 +692,9 @@ static void a_sorted_stream_gets_the_memory_that_it_waited_for(void **state)
     q.range_end = data_of("m");
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
     put_large_values();
-    budget.used = 3 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] = 3 * budget.share;
     send_from(&c, "a", stream_path, &q);
-    budget.used = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     run_passes();
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
@@ -707,7 +710,7 @@ static void check_unfinished_small_reads(const char *path)
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_str("s/"), slice_of(zeros, BYTES), 0, NULL);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     for (int i = 0; i < READS; i++) {
         send_from(&calls[i], "a", path, &q);
     }
@@ -715,8 +718,8 @@ static void check_unfinished_small_reads(const char *path)
         assert_true(api_turn_give(fake.api, QUEUE_READ));
     }
     assert_int_equal(count_finished(GRPC_OK), 0);
-    assert_int_equal(budget.begun, 0);
-    assert_true(fake.api->tenants.call_bytes >= READS * BYTES);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
+    assert_true(api_charged_tenant(&calls[0])->call_bytes >= READS * BYTES);
     while (api_turn_give(fake.api, QUEUE_READ)) {
     }
     assert_int_equal(count_finished(GRPC_OK), READS);
@@ -749,7 +752,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         calls[i].work = NULL;
         calls[i].returned(&calls[i], calls[i].work_ctx);
     }
-    budget.begun += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.share + 1;
     for (int i = 0; i < CALLS; i++) {
         calls[i].queued = 0;
         calls[i].resume(&calls[i]);
@@ -758,7 +761,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         assert_true(pass < 10 * CALLS);
         api_later_fire(fake.api);
     }
-    budget.begun -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.share + 1;
     end_calls();
 }
 
@@ -773,11 +776,11 @@ static void a_stream_that_waits_for_its_client_counts_as_unread(void **state)
     call_pb(&c, &q);
     api_later_fire(fake.api);
     assert_non_null(c.resume);
-    assert_int_equal(budget.begun, 0);
-    assert_true(budget.used > 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
+    assert_true(budget.bytes[MEMORY_OUTPUT] > 0);
     call_end(&c);
-    assert_int_equal(budget.used, 0);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT], 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 static void unknown_fields_of_an_alarm_stay_out_of_the_log(void **state)
@@ -800,14 +803,14 @@ static void check_expired_sort(const char *path, int64_t used)
     struct grpc_call c;
     Pb__RangeRequest q = small_keys();
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
-    budget.used = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     send_from(&c, "a", path, &q);
     api_later_fire(fake.api);
     tick(ADMIT_PATIENCE_MS);
     api_later_fire(fake.api);
     assert_false(c.finished);
     budget.views_expire = true;
-    budget.used = used;
+    budget.bytes[MEMORY_OUTPUT] = used;
     api_later_fire(fake.api);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
     assert_non_null(strstr(c.text, "sorted range"));
@@ -862,7 +865,7 @@ static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
     c.thread = 1;
     c.discards = true;
     call_pb(&c, &q);
-    while (budget.begun <= ADMIT_LARGE_BYTES) {
+    while (budget.bytes[MEMORY_READS] <= ADMIT_LARGE_BYTES) {
         assert_false(c.work(&c, c.work_ctx));
     }
     c.must_yield = GRPC_MAY_RETURN;
@@ -918,7 +921,7 @@ static void short_of_memory_an_observer_has_to_read_first(void **state)
     api_later_fire(fake.api);
     assert_int_equal(c.count, 1);
     c.queued = 2 * ADMIT_TINY_BYTES;
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     put_leader();
     put_leader();
     assert_int_equal(c.count, 2);
@@ -1220,8 +1223,8 @@ static void a_stream_sends_no_keys_after_permissions_change(void **state)
 }
 
 /* A new auth revision makes the node identify the connection's user again. */
-static const void *owner_after_call(struct grpc_conn_state **conn,
-                                    const char *user)
+static uint64_t owner_after_call(struct grpc_conn_state **conn,
+                                 const char *user)
 {
     static int role_count;
     struct grpc_call c;
@@ -1233,9 +1236,9 @@ static const void *owner_after_call(struct grpc_conn_state **conn,
     c.conn = conn;
     c.common_name = user;
     assert_true(api_intercept(fake.api, &c));
-    const void *owner = c.conn_owner;
+    uint64_t owner = c.conn_owner;
     call_end(&c);
-    assert_non_null(owner);
+    assert_int_not_equal(owner, 0);
     return owner;
 }
 
@@ -1253,26 +1256,11 @@ static void a_connection_keeps_its_owner_when_auth_is_off_and_on(void **state)
     struct grpc_conn_state *conn = NULL;
     fake.api->config.knows_by_certificate = true;
     enable_root_and_quiet();
-    const void *quiet = owner_after_call(&conn, "quiet");
+    uint64_t quiet = owner_after_call(&conn, "quiet");
     switch_auth(&conn, "/etcdserverpb.Auth/AuthDisable", &disable);
     switch_auth(&conn, "/etcdserverpb.Auth/AuthEnable", &enable);
-    assert_ptr_equal(owner_after_call(&conn, "quiet"), quiet);
+    assert_int_equal(owner_after_call(&conn, "quiet"), quiet);
     conn->release(conn);
-}
-
-/* Otherwise one user's limit on stream tables could close the connection. */
-static void a_connection_with_several_users_belongs_to_none(void **state)
-{
-    struct grpc_conn_state *own = NULL, *shared = NULL;
-    fake.api->config.knows_by_certificate = true;
-    enable_root_and_quiet();
-    const void *quiet = owner_after_call(&own, "quiet");
-    assert_ptr_equal(owner_after_call(&shared, "quiet"), quiet);
-    const void *nobody = owner_after_call(&shared, "root");
-    assert_ptr_not_equal(nobody, quiet);
-    assert_ptr_equal(owner_after_call(&shared, "quiet"), nobody);
-    own->release(own);
-    shared->release(shared);
 }
 
 /* Their memory is charged to the address, which other users may share. */
@@ -1397,7 +1385,7 @@ int main(void)
         TEST(short_of_memory_streams_with_unread_responses_are_held),
         TEST(a_client_that_reads_is_served_during_a_shortage),
         TEST(short_lists_over_http_do_not_use_up_the_allowance),
-        TEST(each_tenant_may_copy_at_its_own_rate),
+        TEST(unread_http_responses_delay_only_their_tenant),
         TEST(sorted_ranges_and_streams_are_served_during_a_shortage),
         TEST(small_reads_that_have_begun_go_on_during_a_shortage),
         TEST(views_of_unflushed_keys_count_as_memory_and_work),
@@ -1424,7 +1412,6 @@ int main(void)
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
         TEST(a_connection_keeps_its_owner_when_auth_is_off_and_on),
-        TEST(a_connection_with_several_users_belongs_to_none),
         TEST(among_tenants_the_waiting_logins_of_a_user_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -214,7 +214,7 @@ static void responses_have_a_ceiling(void **state)
         assert_int_equal(mvcc_revision(fake.store.mvcc),
                          revision + (writes && fits));
         call_end(&c);
-        assert_int_equal(budget.begun, 0);
+        assert_int_equal(budget.bytes[MEMORY_READS], 0);
     }
 }
 

@@ -91,7 +91,8 @@ static void check_after(int slices, const char *path, const void *request,
     for (int i = 0; i < slices; i++) {
         waiting_run_slice(&c);
     }
-    int64_t counted = budget.begun + budget.used + (int64_t)c.charge.bytes;
+    int64_t counted = budget.bytes[MEMORY_READS] + budget.bytes[MEMORY_OUTPUT] +
+                      (int64_t)c.charge.bytes;
     size_t before = __sanitizer_get_current_allocated_bytes();
     c.over = true;
     while (c.work) {
@@ -106,7 +107,8 @@ static void check_after(int slices, const char *path, const void *request,
                  "are counted",
                  path, thread, (long long)kept, slices, (long long)counted);
     }
-    assert_int_equal(budget.begun + budget.used, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS] + budget.bytes[MEMORY_OUTPUT],
+                     0);
 }
 
 static void check_waits(const char *path, const void *request)
@@ -178,7 +180,7 @@ static void the_positions_of_streams_are_limited_for_each_tenant(void **state)
         assert_true(api_intercept(fake.api, &calls[i]));
         call_pb(&calls[i], &q);
         /* Without this, later streams would wait for memory. */
-        budget.used -= LARGE_BYTES;
+        budget.bytes[MEMORY_OUTPUT] -= LARGE_BYTES;
     }
     for (int i = 0; i < COUNT; i++) {
         rejected += calls[i].code == GRPC_RESOURCE_EXHAUSTED;

@@ -26,8 +26,8 @@ static int writes_set_up(void **state)
 
 static int writes_tear_down(void **state)
 {
-    assert_int_equal(fake.api->writes.work, 0);
-    assert_true(list_empty(&fake.api->writes.tenants));
+    assert_int_equal(fake.api->writes.gate.work, 0);
+    assert_true(!fair_queue_peek(&fake.api->queues[QUEUE_WRITE]));
     arena_release(&tx_arena);
     return world_free(state);
 }
@@ -75,7 +75,7 @@ static void expect_and_end(struct grpc_call *c, enum grpc_code code)
 static void too_much_work_is_rejected_before_it_is_proposed(void **state)
 {
     struct grpc_call c;
-    fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
+    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
     int64_t revision = mvcc_revision(fake.store.mvcc);
     SEND(&c, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
     apply_all_writes();
@@ -107,7 +107,7 @@ static void too_much_work_is_rejected_before_it_is_proposed(void **state)
 static void heavy_writes_take_turns_and_light_ones_pass(void **state)
 {
     struct grpc_call first, second, behind, gone, light, late;
-    fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 5 / 4;
+    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 5 / 4;
     SEND(&first, "a", put("x", "1"), get("m", "n", 0));
     SEND(&second, "a", put("x", "2"), get("m", "n", 0));
     SEND(&gone, "a", put("x", "3"));
@@ -152,7 +152,7 @@ static void leases_stay_small_enough_to_be_revoked(void **state)
 {
     enum { LIMIT = 100000, LEASES = 4 };
     struct grpc_call calls[2];
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     for (int64_t id = 1, ttl_s; id <= LEASES; id++) {
         int count = 0;
         assert_int_equal(lease_grant(fake.lessor, id, 10, fake.now_ms, &ttl_s),
@@ -184,7 +184,7 @@ static void pending_puts_count_for_a_lease_without_keys(void **state)
     enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
     static struct grpc_call calls[COUNT];
     int64_t ttl_s;
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
     for (int i = 0; i < COUNT; i++) {
         Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
@@ -204,7 +204,7 @@ static void pending_puts_without_a_lease_count_for_none(void **state)
     enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
     static struct grpc_call calls[COUNT + 1];
     int64_t ttl_s;
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
     for (int i = 0; i <= COUNT; i++) {
         Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
@@ -260,7 +260,7 @@ static void the_reservation_covers_the_work(void **state)
         }
         weigh();
         assert_int_equal(count_of(&fake.proposals), CALLS);
-        uint64_t reserved = fake.api->writes.work;
+        uint64_t reserved = fake.api->writes.gate.work;
         uint64_t before = mvcc_work(fake.store.mvcc);
         commit();
         assert_in_range(mvcc_work(fake.store.mvcc) - before, 1, reserved);
@@ -285,7 +285,7 @@ static void read_range(struct grpc_call *c, const char *address,
 static void short_of_memory_only_large_responses_wait(void **state)
 {
     struct grpc_call c, list, write;
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     SEND(&list, "a", get("m", "n", 0), get("m", "n", 0), get("m", "n", 0));
     confirm_reads(0);
     api_later_fire(fake.api);
@@ -312,7 +312,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&c, GRPC_OK);
 
     /* Another tenant has its allowance even above the ceiling. */
-    budget.used = UNREAD_CEILING_FACTOR * budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share + 1;
     read_range(&c, "b", "m0200");
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "b", put("x", "1"), get("m0000", "", 0));
@@ -320,7 +320,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&c, GRPC_OK);
     assert_false(list.finished || write.finished);
 
-    budget.used = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     api_room_end_pass(&fake.api->passes.hook);
     tick(100);
     apply_all_writes();
@@ -334,7 +334,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
 static void short_of_memory_long_reads_with_small_responses_end(void **state)
 {
     struct grpc_call c;
-    budget.used = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     for (int64_t revision = 0; revision <= 2 * KEYS; revision += 2 * KEYS) {
         Pb__RequestOp *count = get("m", "n", revision);
         count->request_range->count_only = true;
@@ -348,15 +348,15 @@ static void short_of_memory_long_reads_with_small_responses_end(void **state)
 static void short_of_memory_only_the_heaviest_writes_wait(void **state)
 {
     struct grpc_call c;
-    fake.api->config.write_work_max = 4 * KEYS * ROW;
-    budget.others = 5 * budget.share;
+    fake.api->writes.gate.limit = 4 * KEYS * ROW;
+    budget.bytes[MEMORY_INPUT] = 5 * budget.share;
     SEND(&c, "a", del("m0000", "m0500"));
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "a", del("m", "n"));
     apply_all_writes();
     assert_false(c.finished);
-    budget.others = 0;
+    budget.bytes[MEMORY_INPUT] = 0;
     tick(100);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -366,7 +366,7 @@ static void heavy_revocations_wait_and_are_not_rejected(void **state)
 {
     enum { LEASES = 10 };
     struct grpc_call calls[LEASES];
-    fake.api->config.write_work_max = 4 * (KEYS / LEASES) * ROW;
+    fake.api->writes.gate.limit = 4 * (KEYS / LEASES) * ROW;
     for (int i = 0; i < KEYS; i++) {
         lease_grant(fake.lessor, 1 + i % LEASES, 60, 0, &(int64_t){0});
         lease_attach(fake.lessor, 1 + i % LEASES,
@@ -437,7 +437,7 @@ static void a_limit_may_select_the_largest_values(void **state)
                  slice_of(value, i < LARGE ? 1 : LARGE_BYTES), 0, NULL);
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    fake.api->config.write_work_max = LARGE * LARGE_BYTES / 2;
+    fake.api->writes.gate.limit = LARGE * LARGE_BYTES / 2;
     for (int limit = LARGE; limit > 0; limit -= LARGE - 1) {
         Pb__RequestOp *range = get("k", "l", 0);
         range->request_range->limit = limit;
@@ -471,7 +471,7 @@ static void sorting_long_keys_counts_as_work(void **state)
     struct grpc_call c;
     put_two_long_buckets(LONG_KEYS);
     store_flush(&fake.store);
-    fake.api->config.write_work_max = LONG_KEYS * ROW * 2;
+    fake.api->writes.gate.limit = LONG_KEYS * ROW * 2;
     SEND(&c, "a", put("a", ""), del("w", "x"), del("x1", "y"));
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -541,7 +541,7 @@ static const char *write_until_waiting(struct grpc_call *heavy)
     enum { LIMIT = 4 << 20, SIZE = 2000 };
     struct grpc_call light;
     const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     for (int i = 0;; i++) {
         assert_in_range(i, 0, LIMIT / 64 / SIZE);
@@ -594,7 +594,7 @@ static void an_idle_tenant_gets_no_more_writes_before_a_flush(void **state)
 static void light_writes_pass_one_that_waits_for_a_flush(void **state)
 {
     struct grpc_call heavy, gone, late, light;
-    fake.api->config.write_work_max = 16 * KEYS * ROW;
+    fake.api->writes.gate.limit = 16 * KEYS * ROW;
     api_set_peer_flush_lag(fake.api, 7);
     SEND(&late, "a", del("m", "n"));
     tick(fake.api->config.request_timeout_ms / 2);
@@ -624,12 +624,12 @@ static void a_write_that_waited_for_a_flush_counts_for_later_ones(void **state)
 {
     enum { LIMIT = 16 * KEYS * ROW, SIZE = LIMIT / 64 };
     struct grpc_call held, later;
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     Pb__RequestOp *all = get("m", "n", 0);
     SEND(&later, "a", put("x", "1"), all, all);
     weigh();
-    uint64_t alone = fake.api->writes.work;
+    uint64_t alone = fake.api->writes.gate.work;
     commit();
     expect_and_end(&later, GRPC_OK);
 
@@ -664,7 +664,7 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
     enum { LIMIT = 4 << 20, SIZE = 500 };
     struct grpc_call c;
     char *name = arena_printf(&tx_arena, "%*d", SIZE, 1);
-    fake.api->config.write_work_max = LIMIT;
+    fake.api->writes.gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     api_set_peer_flush_lag(fake.api, 7);
     int count = 0;
@@ -708,7 +708,7 @@ static void long_keys_at_the_end_of_a_range_count(void **state)
     struct grpc_call c;
     put_two_long_buckets(LONG_KEYS);
     store_flush(&fake.store);
-    fake.api->config.write_work_max = KEYS * 2 * (ROW + 5) + LONG_KEYS * ROW;
+    fake.api->writes.gate.limit = KEYS * 2 * (ROW + 5) + LONG_KEYS * ROW;
     SEND(&c, "a", del("a", "b"), del("m", long_key('x', "0")));
     apply_all_writes();
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
@@ -743,7 +743,7 @@ static void passing_newer_versions_counts_as_work(void **state)
         apply_all_writes();
         expect_and_end(&c, GRPC_OK);
     }
-    fake.api->config.write_work_max = 2 * VERSIONS * MVCC_SKIP_WORK;
+    fake.api->writes.gate.limit = 2 * VERSIONS * MVCC_SKIP_WORK;
     SEND(&c, "a", put("x", ""), old);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -758,7 +758,7 @@ static void nesting_a_response_counts_as_work(void **state)
     Pb__TxnRequest levels[20];
     Pb__RequestOp *ops[21] = {get("m", "n", 0)};
     fake.api->config.txn_ops_max = 128;
-    fake.api->config.write_work_max = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
+    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
     for (int i = 0; i < 20; i++) {
         pb__txn_request__init(&levels[i]);
         levels[i].success = &ops[i];
@@ -788,7 +788,7 @@ static void fill_without_limits(int64_t free_mib)
 {
     budget.measure = measure;
     free_bytes = free_mib * MIB;
-    fake.api->config.write_work_max = MIB;
+    fake.api->writes.gate.limit = MIB;
     mvcc_begin(fake.store.mvcc);
     for (int i = 0; i < MANY_KEYS; i++) {
         mvcc_put(fake.store.mvcc,
@@ -820,11 +820,11 @@ static void light_writes_pass_a_deletion_that_waits_for_memory(void **state)
 {
     struct grpc_call c;
     fill_without_limits(8);
-    unread_count_used(&budget, 4 * MIB);
+    memory_count(&budget, MEMORY_OUTPUT, 4 * MIB);
     SEND(&c, "a", del("k", "l"));
     send_and_expect(put("y", "1"), GRPC_OK);
     assert_false(c.finished);
-    unread_count_used(&budget, -4 * MIB);
+    memory_count(&budget, MEMORY_OUTPUT, -4 * MIB);
     tick(100);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);

@@ -2,7 +2,9 @@
 #include "../test.h"
 
 #include "base/admission/memory.h"
+#include "base/admission/slow_reader.h"
 #include "base/machine.h"
+#include "base/process_budget.h"
 
 enum { MAX = 1 << 20 };
 
@@ -10,17 +12,20 @@ static void limits(void **state)
 {
     struct memory_budget u = {.share = MAX};
     struct output_usage c = {.bytes = MAX};
-    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
     output_usage_report(&u, &c);
-    assert_true(memory_admits_read(&u) && unread_has_room(&u));
-    unread_count_read(&u, 1);
-    assert_true(!memory_admits_read(&u) && unread_has_room(&u));
-    unread_count_read(&u, -1);
-    unread_count_used(&u, 1);
-    assert_true(!memory_admits_read(&u) && !unread_has_room(&u));
-    assert_true(memory_admits_read(NULL) && unread_has_room(NULL));
+    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
+    memory_count(&u, MEMORY_READS, 1);
+    assert_true(!memory_admits_read(&u) &&
+                memory_pressure(&u) == PRESSURE_NONE);
+    memory_count(&u, MEMORY_READS, -1);
+    memory_count(&u, MEMORY_OUTPUT, 1);
+    assert_true(!memory_admits_read(&u) &&
+                memory_pressure(&u) != PRESSURE_NONE);
+    assert_true(memory_admits_read(NULL) &&
+                memory_pressure(NULL) == PRESSURE_NONE);
     u.share = 0;
-    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
 }
 
 /* Small changes are not reported, so that short answers cost nothing. */
@@ -29,17 +34,17 @@ static void reports(void **state)
     struct memory_budget u = {.share = MAX};
     struct output_usage c = {.bytes = ADMIT_SMALL_BYTES - 1};
     output_usage_report(&u, &c);
-    assert_int_equal(u.used + u.holders, 0);
+    assert_int_equal(u.bytes[MEMORY_OUTPUT] + u.holders, 0);
     c.bytes++;
     output_usage_report(&u, &c);
-    assert_int_equal(u.used, ADMIT_SMALL_BYTES);
+    assert_int_equal(u.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
     assert_int_equal(u.holders, 1);
     c.bytes = 1;
     output_usage_report(&u, &c);
-    assert_int_equal(u.used, ADMIT_SMALL_BYTES);
+    assert_int_equal(u.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
     c.bytes = 0;
     output_usage_report(&u, &c);
-    assert_int_equal(u.used + u.holders, 0);
+    assert_int_equal(u.bytes[MEMORY_OUTPUT] + u.holders, 0);
 }
 
 /* Only a connection that is not read, and has its share or more, is closed. */
@@ -51,8 +56,8 @@ static void stalled(void **state)
     output_usage_report(&u, &large);
     output_usage_report(&u, &small);
     output_usage_report(&u, &reading);
-    for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
-        bool is_last = i == UNREAD_CHECKS_MAX + 1;
+    for (uint64_t i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS + 1; i++) {
+        bool is_last = i == ADMIT_STALL_MS / ADMIT_CHECK_MS + 1;
         memory_note_wait(&u);
         assert_int_equal(slow_reader_must_close(&u, &large, 7), is_last);
         assert_false(slow_reader_must_close(&u, &small, 7));
@@ -68,10 +73,10 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
     output_usage_report(&u, &own[0]);
     output_usage_report(&u, &own[1]);
     output_usage_report(&u, &waiting);
-    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+    for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
         memory_note_wait(&u);
         assert_int_equal(slow_reader_must_close(&u, &own[0], 0),
-                         i == UNREAD_CHECKS_MAX);
+                         i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
     }
 }
 
@@ -84,10 +89,10 @@ static void held_back_output_does_not_hide_a_stalled_connection(void **state)
     waiting.is_held_back = true;
     output_usage_report(&u, &waiting);
     assert_int_equal(memory_unread(&u), 5 * MAX);
-    for (int i = 1; i <= UNREAD_CHECKS_MAX; i++) {
+    for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
         memory_note_wait(&u);
         assert_int_equal(slow_reader_must_close(&u, &stalled, 0),
-                         i == UNREAD_CHECKS_MAX);
+                         i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
     }
     waiting.bytes = 0;
     output_usage_report(&u, &waiting);
@@ -119,34 +124,49 @@ static void a_slow_reader_is_closed_only_while_others_wait(void **state)
     assert_int_equal(checks_until_closed(1, false), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE + 1, true), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE - 1, true),
-                     UNREAD_SLOW_CHECKS_MAX);
+                     ADMIT_PATIENCE_MS / ADMIT_CHECK_MS);
 }
 
-static void other_memory_counts_for_the_total(void **state)
+static void hard_pressure_closes_even_a_client_that_reads(void **state)
 {
+    enum { CHECKS = ADMIT_STALL_MS / ADMIT_CHECK_MS };
     struct memory_budget u = {.share = MAX};
-    struct output_usage c = {.bytes = 2 * MAX};
-    unread_count_others(&u, MAX / 2);
-    assert_int_equal(memory_for_responses(&u), 4 * MAX);
-    unread_count_others(&u, 2 * MAX);
-    assert_int_equal(memory_for_responses(&u), 2 * MAX);
-    assert_false(unread_is_full(&u));
-    unread_count_others(&u, 3 * MAX / 2);
-    assert_int_equal(memory_for_responses(&u), 3 * MAX / 2);
-    assert_true(unread_is_full(&u) && !unread_is_critical(&u));
+    struct output_usage c = {.bytes = 2 * MAX}, idle = {.bytes = MAX};
+    memory_count(&u, MEMORY_CALLS, 4 * MAX);
+    assert_int_equal(memory_for_responses(&u), MAX);
+    assert_int_equal(memory_pressure(&u), PRESSURE_NONE);
     output_usage_report(&u, &c);
-    for (uint64_t i = 1; i <= UNREAD_CHECKS_MAX + 1; i++) {
-        assert_int_equal(slow_reader_must_close(&u, &c, i),
-                         i > UNREAD_CHECKS_MAX);
+    assert_int_equal(memory_pressure(&u), PRESSURE_HARD);
+    for (uint64_t i = 1; i <= CHECKS + 1; i++) {
+        assert_int_equal(slow_reader_must_close(&u, &c, i), i > CHECKS);
     }
-    struct output_usage idle = {.bytes = MAX};
     output_usage_report(&u, &idle);
     assert_false(slow_reader_must_close(&u, &idle, 0));
     assert_true(slow_reader_must_close(&u, &idle, 0));
-    idle.bytes = 0;
-    output_usage_report(&u, &idle);
-    unread_count_others(&u, -3 * MAX / 2);
-    assert_false(unread_is_full(&u) || slow_reader_must_close(&u, &c, 9));
+    memory_count(&u, MEMORY_CALLS, -4 * MAX);
+    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
+    assert_false(slow_reader_must_close(&u, &c, 9));
+}
+
+static void each_tenant_has_its_own_budget(void **state)
+{
+    struct memory_budget u = {.share = MAX};
+    struct memory_holder first = {0}, second = {0};
+    struct account_request large = {1, MEMORY_CALLS}, other = {2, MEMORY_CALLS},
+                           small = {1, MEMORY_CALLS, .is_small = true};
+    account_hold(&u, &first, 1, MEMORY_CALLS, MAX);
+    assert_true(account_allows(&u, &large));
+    account_hold(&u, &second, 1, MEMORY_CALLS, 1);
+    assert_false(account_allows(&u, &large));
+    assert_true(account_allows(&u, &small) && account_allows(&u, &other));
+    account_release(&second, MEMORY_CALLS);
+    /* With more than two shares in use, only light tenants get more. */
+    account_hold(&u, &second, 3, MEMORY_CALLS, MAX + 1);
+    assert_true(!account_allows(&u, &small) && account_allows(&u, &other));
+    account_release(&first, MEMORY_CALLS);
+    account_release(&second, MEMORY_CALLS);
+    assert_int_equal(memory_counted(&u), 0);
+    assert_int_equal(u.accounts.count, 0);
 }
 
 static int64_t free_bytes;
@@ -159,16 +179,17 @@ static int64_t measure(int64_t wanted)
 static void budgets_apply_only_with_limits(void **state)
 {
     struct memory_budget u = {
-        .share = MAX, .measure = measure, .used = 5 * MAX};
+        .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = 2 * MAX;
-    assert_true(memory_admits_read(&u) && unread_has_room(&u));
+    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
     assert_int_equal(memory_for_responses(&u), 2 * MAX);
     assert_true(memory_allows(&u, MEMORY_LASTING, MAX, false));
     assert_false(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
     free_bytes = 4 * MAX;
     assert_true(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
     u.has_limits = true;
-    assert_false(memory_admits_read(&u) || unread_has_room(&u));
+    assert_false(memory_admits_read(&u) ||
+                 memory_pressure(&u) == PRESSURE_NONE);
     assert_int_equal(memory_for_responses(&u), -MAX);
     assert_false(memory_allows(&u, MEMORY_LASTING, MAX, false));
 }
@@ -176,18 +197,18 @@ static void budgets_apply_only_with_limits(void **state)
 static void reads_wait_before_anything_is_rejected(void **state)
 {
     struct memory_budget u = {
-        .share = MAX, .measure = measure, .used = 5 * MAX};
+        .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = MAX - 1;
-    assert_false(unread_has_room(&u));
+    assert_false(memory_pressure(&u) == PRESSURE_NONE);
     for (int use = MEMORY_LASTING; use >= MEMORY_SMALL_REQUEST; use--) {
         assert_true(memory_allows(&u, use, MAX, true));
         assert_true(atomic_exchange(&u.waits, 0) > 0);
-        assert_false(unread_is_critical(&u));
+        assert_false(memory_pressure(&u) == PRESSURE_HARD);
         free_bytes = MAX / 4 * use - 1;
         assert_false(memory_allows(&u, use, MAX, true));
         assert_true(memory_allows(&u, use, 1000, true));
     }
-    assert_true(unread_is_critical(&u));
+    assert_true(memory_pressure(&u) == PRESSURE_HARD);
 }
 
 static void refusals_form_a_series_until_they_pause(void **state)
@@ -222,7 +243,8 @@ int main(void)
         cmocka_unit_test(held_back_output_does_not_hide_a_stalled_connection),
         cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
         cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
-        cmocka_unit_test(other_memory_counts_for_the_total),
+        cmocka_unit_test(hard_pressure_closes_even_a_client_that_reads),
+        cmocka_unit_test(each_tenant_has_its_own_budget),
         cmocka_unit_test(budgets_apply_only_with_limits),
         cmocka_unit_test(reads_wait_before_anything_is_rejected),
         cmocka_unit_test(refusals_form_a_series_until_they_pause),

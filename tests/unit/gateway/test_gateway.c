@@ -5,6 +5,7 @@
 #include "grpc/internal.h"
 #include "proto/proto.h"
 
+#include "base/admission/memory.h"
 #include "gateway/internal.h"
 
 static void unary(void **state)
@@ -247,82 +248,12 @@ static void large_bodies_are_converted_in_turns(void **state)
     free(body);
 }
 
-static uint64_t waiting_max(void *ctx)
-{
-    return 128;
-}
-
 static void send_as(struct answer *a, const char *token, const char *body)
 {
     const char *const headers[] = {"Authorization", token, NULL};
     begin(a, "POST", "/v3/kv/range", headers);
     gateway_body(a->call, slice_str(body));
     gateway_body_end(a->call);
-}
-
-static void few_bodies_of_a_client_may_wait(void **state)
-{
-    enum { COUNT = 300 };
-    static struct answer answers[COUNT];
-    char *body = mem_printf("%*s", 5000, "{}");
-    int rejected_count = 0;
-    fixture->gateway->config.waiting_max = waiting_max;
-    for (int i = 0; i < COUNT; i++) {
-        send_as(&answers[i], i < COUNT - 1 ? "greedy" : "quiet", body);
-    }
-    for (int i = 0; i < COUNT; i++) {
-        while (answers[i].ends == 0) {
-            turn();
-        }
-        rejected_count += answers[i].status == 429;
-        assert_true(answers[i].status == 200 || (i >= 128 && i < COUNT - 1));
-        done(&answers[i]);
-    }
-    assert_in_range(rejected_count, 100, COUNT - 128);
-    free(body);
-}
-
-static void a_rejected_stream_fails_before_its_body_ends(void **state)
-{
-    enum { COUNT = 300 };
-    static struct answer answers[COUNT];
-    char *large = mem_printf("%*s", 5000, "{}");
-    char *small = mem_printf("%*s", 1000, "{}");
-    fixture->gateway->config.waiting_max = waiting_max;
-    for (int i = 0; i < COUNT; i++) {
-        begin(&answers[i], "POST", "/v3/watch", no_headers);
-        gateway_body(answers[i].call, slice_str(i < COUNT - 1 ? large : small));
-    }
-    assert_int_equal(answers[COUNT - 2].status, 429);
-    assert_int_equal(answers[COUNT - 2].ends, 1);
-    assert_true(answers[COUNT - 1].call->was_sent);
-    for (int i = 0; i < COUNT; i++) {
-        if (answers[i].ends == 0) {
-            gateway_cancel(answers[i].call);
-        }
-        buf_release(&answers[i].body);
-    }
-    free(large);
-    free(small);
-}
-
-static void few_increments_of_a_client_may_wait(void **state)
-{
-    enum { COUNT = 200, ADMITTED = 1 + 128 }; /* The first does not wait. */
-    static struct answer answers[COUNT];
-    fixture->gateway->config.waiting_max = waiting_max;
-    for (int i = 0; i < COUNT; i++) {
-        begin(&answers[i], "POST", "/kv/n?increment", no_headers);
-        gateway_body_end(answers[i].call);
-        assert_int_equal(answers[i].status, i < ADMITTED ? 0 : 429);
-    }
-    for (int i = 0; i < COUNT; i++) {
-        if (i < ADMITTED) {
-            gateway_cancel(answers[i].call);
-        }
-        buf_release(&answers[i].body);
-    }
-    assert_int_equal(fixture->gateway->waiting.by_client.count, 0);
 }
 
 static void a_request_belongs_to_the_user_of_its_basic_login(void **state)
@@ -389,16 +320,16 @@ static void a_waiting_list_keeps_only_what_is_counted(void **state)
     key_list(a.call);
     list_one_key(a.call, "a/1", 20000);
     assert_int_equal(a.body.size, 0);
-    assert_int_equal(u.others, a.call->answer.capacity);
+    assert_int_equal(u.bytes[MEMORY_CALLS], a.call->answer.capacity);
     /* The response begins early when memory is short. */
-    u.used = 4 * u.share;
+    u.bytes[MEMORY_OUTPUT] = 4 * u.share;
     list_one_key(a.call, "a/2", 10);
     assert_true(a.body.size > 20000);
-    u.used = 0;
+    u.bytes[MEMORY_OUTPUT] = 0;
     list_one_key(a.call, "a/3", 20000);
     assert_true(a.body.size > 40000);
     assert_int_equal(a.call->answer.capacity, 0);
-    assert_int_equal(u.others, 0);
+    assert_int_equal(u.bytes[MEMORY_CALLS], 0);
     gateway_cancel(a.call);
     buf_release(&a.body);
     fixture->gateway->config.budget = NULL;
@@ -499,7 +430,9 @@ static void begin_conditional_put(struct answer *a, const char *token,
 
 static void complete_bodies_within_an_allowance_are_not_evicted(void **state)
 {
-    enum { COUNT = 300, BYTES = 4000, KEPT = (1 << 20) / BYTES };
+    enum { COUNT = 300, BYTES = 4000, KEPT = (1 << 20) / BYTES + 1 };
+    static struct memory_budget budget = {.share = 1 << 20};
+    fixture->gateway->config.budget = &budget;
     struct answer *flood = mem_alloc(COUNT * sizeof *flood), quiet, tiny;
     for (int i = 0; i < COUNT; i++) {
         begin_conditional_put(&flood[i], "greedy", BYTES);
@@ -575,10 +508,7 @@ int main(void)
         T(complete_bodies_within_an_allowance_are_not_evicted),
         T(an_acquired_lock_is_only_renewed_after_a_new_login),
         T(headers_cannot_choose_the_client_of_a_request),
-        T(few_bodies_of_a_client_may_wait),
-        T(few_increments_of_a_client_may_wait),
         T(a_request_belongs_to_the_user_of_its_basic_login),
-        T(a_rejected_stream_fails_before_its_body_ends),
         T(a_waiting_list_keeps_only_what_is_counted),
         T(a_list_that_has_sent_nothing_survives_a_compaction),
         T(a_list_calls_again_after_keys_that_were_not_skipped),

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include "base/admission/memory.h"
 #include "grpc/client.h"
 
 struct answer {
@@ -481,11 +482,12 @@ static void expect_shared_answer(struct fixture *f, struct memory_budget *u,
 static void copies_do_not_wait_while_no_connection_would_be_closed(void **state)
 {
     enum { MAX = 64 << 20 };
-    static struct memory_budget budget = {.share = MAX, .others = 3 * MAX};
+    static struct memory_budget budget = {.share = MAX,
+                                          .bytes[MEMORY_INPUT] = 3 * MAX};
     if (io_threads) {
         return; /* they must not see the limit change */
     }
-    budget.used = MAX / 4 * 3;
+    budget.bytes[MEMORY_OUTPUT] = MAX / 4 * 3;
     expect_shared_answer(*state, &budget, 1 << 20);
 }
 

@@ -1,4 +1,5 @@
 /* What an I/O thread does when memory is short or views expire. */
+#include "base/admission/memory.h"
 #include "harness.h"
 
 static struct memory_budget budget = {.share = 16 << 20};
@@ -38,17 +39,17 @@ static void other_tenants_do_not_wait_for_the_only_job_that_runs(void **state)
 {
     struct fixture *f = *state;
     struct exchange first, same, other;
-    budget.begun = budget.share + 1;
+    budget.bytes[MEMORY_READS] = budget.share + 1;
     start_job(f, &first, 0, GRPC_MAY_RETURN);
     start_job(f, &same, 0, GRPC_MAY_RETURN);
     start_job(f, &other, 1, GRPC_MAY_RETURN);
     WAIT_FOR(f, other.closed);
     spin(f);
     assert_false(first.closed || same.closed);
-    budget.used += budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] += budget.share + 1;
     run(f);
-    budget.used -= budget.share + 1;
-    budget.begun = 0;
+    budget.bytes[MEMORY_OUTPUT] -= budget.share + 1;
+    budget.bytes[MEMORY_READS] = 0;
     expect(&first, 200, GRPC_NOT_FOUND, "given back");
     expect(&other, 200, GRPC_NOT_FOUND, "given back");
 }
@@ -76,9 +77,9 @@ a_stalled_client_is_closed_when_others_reach_the_ceiling(void **state)
     done(&x);
     WAIT_FOR(f, f->held);
     spin(f);
-    budget.used += UNREAD_CEILING_FACTOR * budget.share;
+    budget.bytes[MEMORY_OUTPUT] += 4 * budget.share;
     WAIT_FOR(f, f->ended);
-    budget.used -= UNREAD_CEILING_FACTOR * budget.share;
+    budget.bytes[MEMORY_OUTPUT] -= 4 * budget.share;
     conn_pause(f->conn, false);
     WAIT_FOR(f, f->lost);
     buf_release(&x.body);

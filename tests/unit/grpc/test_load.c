@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <zlib.h>
 
+#include "base/admission/memory.h"
 #include "grpc/internal.h"
 
 static void on_resume(struct grpc_call *c)
@@ -268,37 +269,23 @@ static void an_incomplete_message_must_fit_when_its_stream_pauses(void **state)
     static const uint8_t beginning[1000] = {0, 0, 0, 0xff, 0xff};
     struct fixture *f = *state;
     struct exchange x;
-    f->server->partial_bytes_max = 1 << 20;
     begin(f, &x, "/t.T/Chat");
     message(&x, 0, "m", 1);
     body(&x, beginning, sizeof beginning);
     WAIT_FOR(f, f->held && grpc_reader_is_cut(&f->held->reader));
-    struct grpc_call other = {.server = f->server, .conn = f->held->conn};
-    grpc_buffered_count(&other, 5 << 20);
+    static struct memory_budget budget = {.share = 1 << 20};
+    struct memory_budget *before = f->server->config.budget;
+    struct memory_holder other = {0};
+    account_hold(&budget, &other, grpc_call_owner(f->held), MEMORY_WAITING,
+                 2 << 20);
+    f->server->config.budget = &budget;
     grpc_call_hold(f->held);
-    size_t bytes = f->server->buffered.sum;
-    grpc_buffered_count(&other, 0);
-    assert_int_equal(bytes, 5 << 20);
+    f->server->config.budget = before;
+    account_release(&other, MEMORY_WAITING);
+    assert_int_equal(budget.bytes[MEMORY_WAITING], 0);
     run(f);
     assert_int_equal(x.grpc_status, GRPC_RESOURCE_EXHAUSTED);
     buf_release(&x.body);
-}
-
-static void each_client_has_an_allowance_for_paused_streams(void **state)
-{
-    enum { MIB = 1 << 20 };
-    struct grpc_server *s = ((struct fixture *)*state)->server;
-    struct grpc_call greedy = {.server = s, .charge.account = &greedy};
-    struct grpc_call greedy_too = greedy;
-    struct grpc_call quiet = {.server = s, .charge.account = &quiet};
-    assert_true(grpc_buffered_count(&greedy, 32 * MIB));
-    assert_false(grpc_buffered_count(&greedy_too, 1000));
-    assert_true(grpc_buffered_count(&quiet, 4 * MIB));
-    assert_false(grpc_buffered_count(&quiet, 5 * MIB));
-    grpc_buffered_count(&greedy, 0);
-    grpc_buffered_count(&greedy_too, 0);
-    grpc_buffered_count(&quiet, 0);
-    assert_int_equal(s->buffered.sum, 0);
 }
 
 static uint32_t connection_count(const struct fixture *f)
@@ -456,8 +443,8 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
     small.since_ms = large[0].since_ms = large[1].since_ms =
         loop_now_ms(s->loop) - 10000;
     grpc_partial_evict(s);
-    assert_int_equal(u.others, COUNT * SIZE + 1000);
-    unread_count_others(&u, 2 * u.share);
+    assert_int_equal(u.bytes[MEMORY_INPUT], COUNT * SIZE + 1000);
+    memory_count(&u, MEMORY_CONNECTIONS, 4 * u.share);
     grpc_partial_evict(s);
     assert_true(large[0].bytes);
     memory_note_wait(&u);
@@ -470,36 +457,11 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
     }
 
     /* However full the memory is, one large request may arrive. */
-    unread_count_others(&u, 3 * u.share);
+    memory_count(&u, MEMORY_CONNECTIONS, 3 * u.share);
     assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
     assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
     grpc_server_count_partial(s, &large[0], 0, NULL);
     grpc_server_count_partial(s, &large[1], 0, NULL);
-    s->config.budget = before;
-}
-
-static void small_requests_get_half_while_the_memory_is_full(void **state)
-{
-    enum { SIZE = 50000, MOST = 100 };
-    struct grpc_server *s = ((struct fixture *)*state)->server;
-    struct memory_budget *before = s->config.budget,
-                         u = {.share = MOST * SIZE / 2};
-    struct grpc_partial p[MOST + 1] = {0};
-    int count = 0;
-    s->config.budget = &u;
-    s->partial_bytes_max = MOST * SIZE;
-    unread_count_others(&u, 4 * u.share);
-    while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
-        assert_true(++count < MOST);
-    }
-    assert_in_range(count, MOST / 2, MOST * 5 / 8);
-    assert_true(grpc_server_count_partial(s, &p[MOST], 1000, evict_nothing));
-    grpc_partial_evict(s);
-    assert_true(!p[0].bytes && p[MOST].bytes);
-    assert_true(grpc_server_count_partial(s, &p[0], SIZE, evict_nothing));
-    for (int i = 0; i <= MOST; i++) {
-        grpc_server_count_partial(s, &p[i], 0, NULL);
-    }
     s->config.budget = before;
 }
 
@@ -514,7 +476,7 @@ static void waiting_bodies_leave_the_reserve_when_memory_fills(void **state)
     s->config.budget = &u;
     s->partial_bytes_max = MOST * SIZE;
     assert_true(grpc_server_count_partial(s, &waiting, MOST * SIZE, NULL));
-    unread_count_others(&u, 4 * u.share);
+    memory_count(&u, MEMORY_CONNECTIONS, 4 * u.share);
     assert_true(grpc_server_count_partial(s, &small, SIZE, evict_nothing));
     grpc_partial_evict(s);
     assert_int_equal(small.bytes, SIZE);
@@ -788,11 +750,9 @@ int main(void)
         TEST(partial_messages_are_bounded),
         TEST(short_of_memory_stale_large_requests_are_evicted),
         TEST(tiny_requests_have_room_until_the_eviction_runs),
-        TEST(small_requests_get_half_while_the_memory_is_full),
         TEST(waiting_bodies_leave_the_reserve_when_memory_fills),
         TEST(slow_resumed_messages_are_delivered_over_several_passes),
         TEST(partial_requests_do_not_displace_a_paused_stream),
-        TEST(each_client_has_an_allowance_for_paused_streams),
         TEST(an_incomplete_message_must_fit_when_its_stream_pauses),
         TEST(idle_streams_are_bounded),
         TEST(small_messages_have_a_reserve),

@@ -1,6 +1,7 @@
 /* An I/O thread does not run far ahead of the server's thread. */
 #include <pthread.h>
 
+#include "base/admission/memory.h"
 #include "harness.h"
 
 enum { MESSAGES = 64, REQUEST_BYTES = 1 << 20, STALL_US = 500000 };
@@ -193,7 +194,7 @@ static void a_waiting_request_does_not_count_as_partial(void **state)
     message(&later, 0, "m", 1);
     done(&later);
     WAIT_FOR(f, later.closed);
-    assert_in_range(server_budget->others, 0, REQUEST_BYTES / 2);
+    assert_in_range(server_budget->bytes[MEMORY_INPUT], 0, REQUEST_BYTES / 2);
     grpc_finish(f->held, GRPC_CANCELED, NULL);
     run(f);
 }
@@ -294,7 +295,8 @@ static void statuses_after_the_last_read_count_as_unread(void **state)
         handled += ROUND - 1;
         WAIT_FOR(f, f->handled == handled);
     }
-    assert_true((size_t)server_budget->used + ADMIT_SMALL_BYTES >=
+    assert_true((size_t)server_budget->bytes[MEMORY_OUTPUT] +
+                    ADMIT_SMALL_BYTES >=
                 unsent_frames(f) * ADMIT_CALL_BYTES);
     conn_close(f->conn, false);
     run(f);

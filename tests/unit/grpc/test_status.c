@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "base/admission/thresholds.h"
 #include "base/err.h"
 #include "base/rng.h"
 #include "grpc/internal.h"

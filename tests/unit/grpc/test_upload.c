@@ -2,6 +2,7 @@
  */
 #include "harness.h"
 
+#include "base/admission/memory.h"
 #include "grpc/internal.h"
 
 enum { SIZE = 500000, COUNT = 200 };
@@ -33,7 +34,7 @@ static void a_burst_waits_in_its_client(void **state)
         upload(f, &all[i], SIZE - 1);
     }
     /* No message is complete, so only flow control bounds what has arrived. */
-    WAIT_FOR(f, budget.others > COUNT * (60 << 10));
+    WAIT_FOR(f, budget.bytes[MEMORY_INPUT] > COUNT * (60 << 10));
     for (int i = 0; i < COUNT; i++) {
         body(&all[i], zeros, 1);
         done(&all[i]);

@@ -2,6 +2,7 @@
 #include "../test.h"
 #define TESTED_FEATURE sharing_feature
 #include "../api/fake_node.h"
+#include "base/admission/memory.h"
 
 static uint8_t zeros[1500];
 
@@ -101,8 +102,8 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     assert_true(intercept(&grows, put_path, "10.0.0.1"));
     assert_true(intercept(&waits, put_path, "10.0.0.1"));
     arena_alloc(&grows.arena, 2 << 20);
-    api_grown(&grows);
     fake.api->config.budget = &budget;
+    api_grown(&grows);
     pass(100);
     assert_int_equal(waits.code, GRPC_RESOURCE_EXHAUSTED);
     call_end(&grows);

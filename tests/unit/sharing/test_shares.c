@@ -1,6 +1,7 @@
 /* Shares of a simulated member: one processor, which serves the admitted
  * requests in their order. */
 #include "../test.h"
+#include "base/admission/thresholds.h"
 #include "base/rng.h"
 #include "sharing/shares.h"
 

@@ -1,6 +1,7 @@
 /* The changes of a key, from the delta and from LMDB, and their callers. */
 #define TESTED_FEATURE timeline_feature
 #include "../api/fake_node.h"
+#include "base/admission/thresholds.h"
 #include "timeline/internal.h"
 
 /* Puts the key, or deletes it if `value` is NULL. `address` NULL: the change

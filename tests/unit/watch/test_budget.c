@@ -1,4 +1,5 @@
 /* The hub's budgets of work and memory. */
+#include "base/admission/memory.h"
 #include "hub.h"
 
 enum { WORK_MAX = 64 << 10, CROWD = 300 };
@@ -104,7 +105,8 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     static char value[2 * WORK_MAX / 3];
     memset(value, 'v', sizeof value - 1);
     use_budget();
-    budget = (struct memory_budget){.share = 1 << 20, .used = 2 << 20};
+    budget = (struct memory_budget){.share = 1 << 20,
+                                    .bytes[MEMORY_OUTPUT] = 2 << 20};
     create((struct watch_create){.key = S("a")});
     put("a", value);
     create((struct watch_create){.key = S("a"), .start_revision = 1});
@@ -112,7 +114,7 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     assert_int_equal(stats_now().events_total, 2);
 
     /* At the ceiling they wait, and the passes end. */
-    budget.used = UNREAD_CEILING_FACTOR * budget.share;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share;
     put("a", value);
     catch_up();
     assert_false(catch_up());
@@ -132,11 +134,12 @@ far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
     for (int i = 0; i < 4; i++) {
         put("a", value);
     }
-    budget = (struct memory_budget){.share = 1 << 20, .used = 3 << 20};
+    budget = (struct memory_budget){.share = 1 << 20,
+                                    .bytes[MEMORY_OUTPUT] = 3 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
     assert_int_equal(stats_now().events_total, 1);
-    budget.used = 6 << 20;
+    budget.bytes[MEMORY_OUTPUT] = 6 << 20;
     assert_false(catch_up());
     assert_int_equal(stats_now().events_total, 1);
     budget = (struct memory_budget){0};
@@ -149,8 +152,9 @@ static void while_memory_is_critical_new_events_wait(void **state)
 {
     use_budget();
     create((struct watch_create){.key = S("a")});
-    budget = (struct memory_budget){
-        .share = 1 << 20, .used = 2 << 20, .others = 4 << 20};
+    budget = (struct memory_budget){.share = 1 << 20,
+                                    .bytes[MEMORY_OUTPUT] = 2 << 20,
+                                    .bytes[MEMORY_INPUT] = 4 << 20};
     put("a", "1");
     assert_int_equal(stats_now().events_total, 0);
     budget = (struct memory_budget){0};
@@ -165,7 +169,8 @@ static void a_read_at_the_ceiling_cancels_no_watcher(void **state)
     use_budget();
     put("a", value);
     put("a", value);
-    budget = (struct memory_budget){.share = 1 << 20, .begun = 4 << 20};
+    budget = (struct memory_budget){.share = 1 << 20,
+                                    .bytes[MEMORY_READS] = 4 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
     budget = (struct memory_budget){0};

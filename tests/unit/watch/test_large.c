@@ -1,4 +1,5 @@
 /* Revisions whose events take much of the memory. */
+#include "base/admission/memory.h"
 #include "hub.h"
 #include "proto/rpc.pb-c.h"
 
@@ -9,7 +10,7 @@ static int64_t free_bytes;
 
 static int64_t measure(int64_t wanted)
 {
-    return free_bytes - memory_unread(&budget) - budget.begun;
+    return free_bytes - memory_unread(&budget) - budget.bytes[MEMORY_READS];
 }
 
 /* Writes the keys as revision 2. */
@@ -95,11 +96,11 @@ static void a_watcher_waits_for_memory_that_responses_hold(void **state)
 {
     fill(200, VALUE_BYTES, 28);
     watch_all(true);
-    unread_count_used(&budget, 10 * MIB);
+    memory_count(&budget, MEMORY_OUTPUT, 10 * MIB);
     delete_all();
     assert_int_equal(f.count, 0);
     assert_true(budget.waits > 0);
-    unread_count_used(&budget, -10 * MIB);
+    memory_count(&budget, MEMORY_OUTPUT, -10 * MIB);
     settle();
     expect("0@3 0 200");
 }
@@ -151,7 +152,7 @@ static void begin_fragments(void)
                                  .start_revision = 2,
                                  .fragment = true});
     f.count = 0;
-    while (budget.begun < 3 * MIB) {
+    while (budget.bytes[MEMORY_READS] < 3 * MIB) {
         assert_true(catch_up());
     }
 }
@@ -175,7 +176,7 @@ static void canceling_the_watcher_frees_its_response(void **state)
     watch_cancel(f.stream, 0);
     settle();
     assert_int_equal(f.count, 1);
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 static void a_compaction_ends_the_response(void **state)
@@ -185,7 +186,7 @@ static void a_compaction_ends_the_response(void **state)
     assert_int_equal(mvcc_compact(f.store.mvcc, 3, NULL, NULL), 0);
     settle();
     expect("0@0 canceled 3 0");
-    assert_int_equal(budget.begun, 0);
+    assert_int_equal(budget.bytes[MEMORY_READS], 0);
 }
 
 int main(void)
