@@ -99,6 +99,8 @@ USES_apply := proto v2entry mvcc lease auth limit kvdb
 
 IN_api := api admin
 USES_api := proto net grpc kvdb snapshot mvcc lease auth authfile watch quota limit apply replica
+# The parts of the api module, bottom first. Each may use those before it.
+PARTS_api := core admission call quota kv watch lease concurrency cluster maintenance
 USES_admin := net h2 grpc
 
 IN_server := config server

@@ -14,9 +14,10 @@
 /* The column `node` of proto/rpcs.h. */
 #define SERVED_BY(name, end) \
     .method.on_message = api_##name, .method.on_end = end
-#define API_RPC_CALL(name) SERVED_BY(name, api_call_end)
+#define API_RPC_CALL(name) SERVED_BY(name, api_call_end), .has_api_call = true
 #define API_RPC_AT_ONCE(name) SERVED_BY(name, NULL)
-#define API_RPC_SESSION(name) SERVED_BY(name, api_session_end)
+#define API_RPC_SESSION(name) \
+    SERVED_BY(name, api_session_end), .has_api_call = true
 #define API_RPC_OPEN(name) SERVED_BY(name, api_stream_end)
 #define API_RPC_STREAM(name) SERVED_BY(name, api_##name##_end)
 #define API_RPC_BIDI(name) \
@@ -25,78 +26,73 @@
 static const struct api_rpc core_rpcs[] = {RPCS(API_RPC)
                                                RPCS_OF_MEMBERS(API_RPC){0}};
 
-void api_add_rpcs(struct api *a, const struct api_rpc *rpcs, void *state)
-{
-    for (; rpcs->name; rpcs++) {
-        uint32_t i = a->method_count++;
-        assert(i < API_RPCS_MAX);
-        a->methods[i] = rpcs->method;
-        a->methods[i].user = a;
-        a->rpcs[i] = rpcs;
-        a->rpc_states[i] = state;
-    }
-}
+struct api_state {
+    struct api core; /* first */
+    struct api_tenants tenants;
+    struct api_writes writes;
+    struct api_passes passes;
+    struct api_scheduler scheduler;
+    struct api_calls calls;
+    struct api_quotas quotas;
+    struct api_leases leases;
+    struct api_maintenance maintenance;
+};
 
-const struct api_rpc *api_rpc_at(const struct api *a, uint32_t index)
+static void api_on_retry(void *ctx)
 {
-    return index < a->method_count ? a->rpcs[index] : NULL;
-}
-
-uint32_t api_rpc_index(const struct grpc_call *call)
-{
-    return (uint32_t)(grpc_call_method(call) - api_of(call)->methods);
-}
-
-void *api_rpc_state(const struct grpc_call *call)
-{
-    return api_of(call)->rpc_states[api_rpc_index(call)];
-}
-
-static void encode_ids(struct api *a)
-{
-    uint8_t *end = proto_u64(a->ids, RESPONSE_HEADER_CLUSTER_ID,
-                             a->config.members->cluster_id);
-    end = proto_u64(end, RESPONSE_HEADER_MEMBER_ID, a->config.member_id);
-    a->ids_size = (size_t)(end - a->ids);
-}
-
-static void api_on_room(void *ctx)
-{
-    api_later(ctx);
+    api_schedule(ctx);
 }
 
 struct api *api_new(const struct api_config *config)
 {
-    struct api *a = mem_zalloc(sizeof *a);
-    a->config = *config;
-    a->mvcc = config->mvcc;
-    a->db = config->db;
-    list_init(&a->streams);
+    struct api_state *all = mem_zalloc(sizeof *all);
+    struct api *a = &all->core;
+    *a = (struct api){
+        .config = *config,
+        .mvcc = config->mvcc,
+        .db = config->db,
+        .auth = apply_auth(config->apply),
+        .limits = apply_limits(config->apply),
+        .tenants = &all->tenants,
+        .writes = &all->writes,
+        .passes = &all->passes,
+        .scheduler = &all->scheduler,
+        .calls = &all->calls,
+        .quotas = &all->quotas,
+        .leases = &all->leases,
+        .maintenance = &all->maintenance,
+    };
+    a->book = limits_book(a->limits);
+    all->writes.api = all->passes.api = all->quotas.api = all->maintenance.api =
+        a;
+    all->writes.gate.limit = config->write_work_max;
+    all->writes.job.run = api_write_run;
     list_init(&a->waits);
-    fair_queue_init(&a->slices, QUEUE_SLICE);
-    fair_queue_init(&a->offloads, QUEUE_SLICE);
-    for (enum queue_kind kind = 0; kind < QUEUE_INPUT; kind++) {
-        fair_queue_init(&a->queues[kind], kind);
-    }
-    list_init(&a->detached);
-    list_init(&a->resets);
-    list_init(&a->calls);
+    list_init(&a->calls->unary);
+    list_init(&a->calls->streams);
+    list_init(&a->calls->detached);
+    list_init(&a->leases->resets);
+    list_init(&a->quotas->counting.link);
     buf_init(&a->scratch, APPLY_BODY_BYTES_MAX);
-    encode_ids(a);
+    buf_init(&a->refusal, SIZE_MAX);
+    api_queues_init(a);
+    api_compactor_init(&a->quotas->compactor, API_COMPACT_PERIODIC,
+                       API_HISTORY_KEPT_MS);
+    api_encode_ids(a);
     if (config->compact_period_ms) {
-        api_compactor_init(&a->compactor, API_COMPACT_PERIODIC,
+        api_compactor_init(&a->maintenance->compactor, API_COMPACT_PERIODIC,
                            (int64_t)config->compact_period_ms);
     } else {
-        api_compactor_init(&a->compactor, API_COMPACT_REVISION,
+        api_compactor_init(&a->maintenance->compactor, API_COMPACT_REVISION,
                            config->compact_revisions);
     }
     api_add_rpcs(a, core_rpcs, NULL);
     api_tenants_init(a);
     if (config->loop) {
-        a->later = timer_new(config->loop, api_later_fire, a);
-        a->room = timer_new(config->loop, api_on_room, a);
-        a->passes.hook.run = api_room_end_pass;
-        loop_add_hook(config->loop, &a->passes.hook);
+        a->schedule_timer = timer_new(config->loop, api_run_scheduler, a);
+        a->scheduler->retry_timer = timer_new(config->loop, api_on_retry, a);
+        a->passes->hook.run = api_pass_end;
+        loop_add_hook(config->loop, &a->passes->hook);
     }
     return a;
 }
@@ -109,65 +105,26 @@ void api_free(struct api *a)
         api_unapplied_forget(a);
         api_auto_compact_stop(a);
         api_propose_detached_stop(a);
-        fair_queue_release(&a->slices);
-        fair_queue_release(&a->offloads);
-        for (enum queue_kind kind = 0; kind < QUEUE_INPUT; kind++) {
-            fair_queue_release(&a->queues[kind]);
-        }
+        api_quota_stop(a);
+        api_queues_release(a);
         api_tenants_release(a);
         if (a->config.loop) {
-            list_remove(&a->passes.hook.link);
+            list_remove(&a->passes->hook.link);
         }
-        timer_free(a->later);
-        timer_free(a->room);
+        timer_free(a->schedule_timer);
+        timer_free(a->scheduler->retry_timer);
         buf_release(&a->scratch);
+        buf_release(&a->refusal);
         free(a);
     }
 }
 
-uint64_t api_refused_count(const struct api *a)
-{
-    return a->refused_count;
-}
-
 void api_store_replaced(struct api *a)
 {
-    encode_ids(a);
+    api_encode_ids(a);
     api_follow_rights(a);
     api_tenants_follow_limits(a);
-    api_later(a);
-}
-
-void api_set_joined(struct api *a)
-{
-    a->has_joined = true;
-}
-
-const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count)
-{
-    *ret_count = a->method_count;
-    return a->methods;
-}
-
-/* Polls each wait once. Waits that stay, or that a poll adds, are polled the
- * next time. */
-void api_poll_waits(struct api *a)
-{
-    struct list now;
-    list_init(&now);
-    while (!list_empty(&a->waits)) {
-        struct list *it = a->waits.next;
-        list_remove(it);
-        list_append(&now, it);
-    }
-    while (!list_empty(&now)) {
-        struct list *it = now.next;
-        struct waiter *w = container_of(it, struct waiter, link);
-        list_remove(it);
-        if (!w->run(w)) {
-            list_append(&a->waits, it);
-        }
-    }
+    api_schedule(a);
 }
 
 static void end_leaderless(struct api *a)
@@ -176,7 +133,7 @@ static void end_leaderless(struct api *a)
     if (replica_leaderless_ms(a->config.replica) < most) {
         return;
     }
-    list_each(it, next, &a->streams)
+    list_each(it, next, &a->calls->streams)
     {
         struct api_stream *s = container_of(it, struct api_stream, link);
         if (s->has_leader) {
@@ -197,21 +154,26 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_checkpoint_leases(a);
     api_unapplied_trim(a);
     api_auto_compact(a);
+    if (now_ms >= a->tenants->sweep_ms) {
+        api_reserved_tick(a);
+    }
     api_tenants_tick(a, now_ms);
-    api_turns_wake_proposals(a);
+    api_space_tick(a, now_ms);
+    api_write_tick(a);
+    api_wake_proposals(a);
     watch_tick(a->config.watch, now_ms);
     if (watch_wants_catch_up(a->config.watch)) {
-        api_later(a);
+        api_schedule(a);
     }
 }
 
 void api_applied(struct api *a)
 {
     api_tenants_follow_limits(a);
-    api_room_renew(a);
+    api_expire_excuse_step(a, api_pass_renew(a));
     api_space_count(a);
-    api_turns_wake_proposals(a);
+    api_wake_proposals(a);
     if (!list_empty(&a->waits) || watch_wants_catch_up(a->config.watch)) {
-        api_later(a);
+        api_schedule(a);
     }
 }

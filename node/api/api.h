@@ -137,7 +137,7 @@ void api_require_auth(struct api *a, bool is_required);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);
 /* For grpc_server_config.intercept; ctx is the api. */
 bool api_intercept(void *ctx, struct grpc_call *call);
-enum api_pressure api_pressure(const struct api *a);
+enum api_saturation api_saturation(const struct api *a);
 /* Number of calls rejected with API_TOO_MANY_REQUESTS. */
 uint64_t api_refused_count(const struct api *a);
 

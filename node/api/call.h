@@ -53,6 +53,7 @@ struct api_rpc {
         RPC_ACTS,   /* it has an effect, but no entry of its own */
     } does;
     bool is_for_learners;
+    bool has_api_call;     /* The context of its calls is a struct api_call. */
     const char *json_path; /* "/v3/kv/put"; NULL: none, and no types */
     const ProtobufCMessageDescriptor *request, *response;
 };
@@ -72,8 +73,9 @@ struct api_rpc {
     .json_path = "/v3/" path,                           \
     .request = &prefix##__##name##_request__descriptor, \
     .response = &prefix##__##name##_response__descriptor
-#define API_RPC_UNARY(function) \
-    .method.on_message = function, .method.on_end = api_call_end
+#define API_RPC_UNARY(function)                                   \
+    .method.on_message = function, .method.on_end = api_call_end, \
+    .has_api_call = true
 #define API_RPC_EVERYWHERE(function) \
     API_RPC_UNARY(function), .is_for_learners = true
 
@@ -107,8 +109,8 @@ bool api_call_pause(struct api_call *c, void (*proceed)(struct api_call *c));
 /* Whether the call may make a response of this size now, which counts as work.
  * If not, `retry` is called when there is memory for it, or the call has failed
  * because of its tenant's other calls. */
-bool api_call_take_room(struct api_call *c, uint64_t bytes,
-                        void (*retry)(struct api_call *c));
+bool api_call_reserve_response(struct api_call *c, uint64_t bytes,
+                               void (*retry)(struct api_call *c));
 /* Calls `poll` now and at each tick, until it returns true. */
 void api_call_poll(struct api_call *c, bool (*poll)(struct api_call *c));
 /* Calls `proceed` when the call may send a request to every other member. It
@@ -235,12 +237,12 @@ void api_each_stream(struct api *a,
 /* How busy the busiest thread or the log has been since the last call, from 0
  * to 1. */
 double api_busy_part(struct api *a);
-enum api_pressure {
+enum api_saturation {
     API_RELAXED,
     API_SATURATED, /* freed memory is kept, because returning it stalls calls */
     API_CROWDED,   /* long reads also pause between slices */
 };
-void api_set_pressure(struct api *a, enum api_pressure pressure);
+void api_set_saturation(struct api *a, enum api_saturation saturation);
 
 /* ---- hooks ---- */
 

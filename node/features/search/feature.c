@@ -230,7 +230,7 @@ static void key_list_serve(struct api_call *c)
     int err =
         api_authorize_read(api_of(l->call), l->call, range.key, range.end);
     if (err == 0 &&
-        !api_call_take_room(c, KEY_LIST_NAME_BYTES, key_list_serve)) {
+        !api_call_reserve_response(c, KEY_LIST_NAME_BYTES, key_list_serve)) {
         return;
     }
     if (err == 0) {

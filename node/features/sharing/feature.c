@@ -440,9 +440,9 @@ static void sharing_tick(void *state)
     }
     shares_tick(&s->fair, s->tick_ms,
                 s->fair.active_count > 1 ? api_busy_part(a) : 0);
-    api_set_pressure(a, s->fair.is_reserving ? API_CROWDED
-                        : s->fair.is_sharing ? API_SATURATED
-                                             : API_RELAXED);
+    api_set_saturation(a, s->fair.is_reserving ? API_CROWDED
+                          : s->fair.is_sharing ? API_SATURATED
+                                               : API_RELAXED);
     sharing_dispatch(s);
 }
 

@@ -56,8 +56,8 @@ static void times_serve(struct api_call *c)
     const struct times *times = node_times(n);
     uint32_t first = times ? times_first_span(times, q->after_revision) : 0;
     if (times &&
-        !api_call_take_room(c, (times->count - first) * sizeof(Pbt__Span),
-                            times_serve)) {
+        !api_call_reserve_response(
+            c, (times->count - first) * sizeof(Pbt__Span), times_serve)) {
         return;
     }
     int64_t compacted = mvcc_compact_revision(node_mvcc(n));

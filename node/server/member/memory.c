@@ -63,7 +63,7 @@ void node_trim_memory(struct node *n)
         return;
     }
     if (!is_idle && (++t->busy_ticks < BUSY_TICKS_MAX ||
-                     (api_pressure(n->api) != API_RELAXED &&
+                     (api_saturation(n->api) != API_RELAXED &&
                       n->budget.share > AMPLE_UNREAD_BYTES))) {
         return;
     }

@@ -144,7 +144,7 @@ static void findings_answer(struct api_call *c)
 {
     const struct findings_call *q = api_call_data(c);
     struct arena arena; /* the call's would stay until the response is read */
-    if (!api_call_take_room(c, ANSWER_WORK, findings_answer)) {
+    if (!api_call_reserve_response(c, ANSWER_WORK, findings_answer)) {
         return;
     }
     arena_init(&arena);

@@ -167,11 +167,11 @@ const char *liveness_find_leak(const struct node *n)
     }
     CHECK(u->queued || u->holders || u->accounts.count);
     CHECK(u->promised || u->uploads);
-    CHECK(a->writes.gate.work || a->writes.memory || a->writes.space);
-    CHECK(!list_empty(&a->calls) || !list_empty(&a->streams));
-    CHECK(!list_empty(&a->waits) || !list_empty(&a->detached));
-    CHECK(!fair_queue_is_idle(&a->slices));
-    for (const struct list *it = a->tenants.all.next; it != &a->tenants.all;
+    CHECK(a->writes->gate.work || a->writes->memory || a->writes->space);
+    CHECK(!list_empty(&a->calls->unary) || !list_empty(&a->calls->streams));
+    CHECK(!list_empty(&a->waits) || !list_empty(&a->calls->detached));
+    CHECK(!fair_queue_is_idle(&a->scheduler->slices));
+    for (const struct list *it = a->tenants->all.next; it != &a->tenants->all;
          it = it->next) {
         const struct api_tenant *t =
             (const void *)((const char *)it -
@@ -182,7 +182,8 @@ const char *liveness_find_leak(const struct node *n)
         CHECK(t->writes.lease_count);
     }
     for (size_t i = 0; i < QUEUE_INPUT; i++) {
-        CHECK(a->slot_counts[i] || !fair_queue_is_idle(&a->queues[i]));
+        CHECK(a->scheduler->slot_counts[i] ||
+              !fair_queue_is_idle(&a->scheduler->queues[i]));
     }
     return NULL;
 #undef CHECK

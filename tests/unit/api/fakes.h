@@ -341,8 +341,8 @@ static inline void commit_all(void)
 {
     do {
         commit();
-        api_later_fire(fake.api);
-    } while (!list_empty(&fake.proposals) || fake.api->writes.is_running);
+        api_run_scheduler(fake.api);
+    } while (!list_empty(&fake.proposals) || fake.api->writes->is_running);
 }
 
 static inline void fail_proposals(int err)

@@ -170,7 +170,8 @@ static void put_some(int count)
 
 static void the_leader_proposes(void **state)
 {
-    api_compactor_init(&fake.api->compactor, API_COMPACT_REVISION, 3);
+    api_compactor_init(&fake.api->maintenance->compactor, API_COMPACT_REVISION,
+                       3);
     put_some(9); /* the store's revision is now 10 */
     tick(0);
     tick(API_COMPACT_REVISION_MS);

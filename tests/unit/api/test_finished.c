@@ -54,7 +54,7 @@ static void expect_little_kept(struct grpc_call *c, const void *request,
     call_pb(c, request);
     for (int i = 0; !c->finished; i++) {
         assert_true(i < 10000);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     assert_int_equal(c->code, code);
     assert_int_equal(budget.bytes[MEMORY_READS], 0);
@@ -128,7 +128,7 @@ static void a_range_that_its_thread_keeps_giving_back(void **state)
             c.work = NULL;
             c.resume(&c);
         }
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     assert_in_range(c.arena.used, 0, KEPT_BYTES_MAX);
     expect(&c, GRPC_OK, "");
@@ -152,7 +152,7 @@ static size_t bytes_of_caught_up_watch(int thread)
     call_pb(&c, &r);
     int round_count = 0;
     for (int i = 0; i < 100; i++) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         if (c.work) {
             while (!c.work(&c, c.work_ctx)) {
             }

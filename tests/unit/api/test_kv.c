@@ -34,9 +34,9 @@ static void put_entry_is_canonical(void **state)
     assert_int_equal(p->type, RAFT_ENTRY_NORMAL);
     /* The proposal outlives a canceled call, and so does its reservation. */
     call_end(&c);
-    assert_true(fake.api->writes.gate.work > 0);
+    assert_true(fake.api->writes->gate.work > 0);
     fail_proposals(ERR_DROPPED);
-    assert_int_equal(fake.api->writes.gate.work, 0);
+    assert_int_equal(fake.api->writes->gate.work, 0);
 }
 
 /* The size limit includes the id that the server adds to the request. */
@@ -126,7 +126,7 @@ static void steps(struct grpc_call *c, int *ret_steps)
                                   slice_str("new"), 0, NULL),
                          0);
         mvcc_end(fake.store.mvcc, ++fake.index, 1);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
 }
 
@@ -204,19 +204,20 @@ static void range_in_slices(void **state)
         q.revision = mvcc_revision(fake.store.mvcc) - !leaves;
         q.serializable = true;
         call_pb(&c, &q);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         assert_false(c.finished);
         if (!leaves) {
             mvcc_begin(fake.store.mvcc);
             assert_int_equal(
                 mvcc_compact(fake.store.mvcc, q.revision + 1, NULL, NULL), 0);
             mvcc_end(fake.store.mvcc, ++fake.index, 1);
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
             expect(&c, 11,
                    "etcdserver: mvcc: required revision has been compacted");
         }
         call_end(&c);
-        assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+        assert_true(
+            fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
     }
 }
 
@@ -248,13 +249,13 @@ static void range_newest_and_compaction(void **state)
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
     /* The header must have the revision of the keys, also if a write comes
      * between the slice that fails and the new start. */
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     mvcc_begin(fake.store.mvcc);
     assert_int_equal(
         mvcc_put(fake.store.mvcc, slice_str("kz"), slice_str("v"), 0, NULL), 0);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    while (!fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE])) {
-        api_later_fire(fake.api);
+    while (!fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE])) {
+        api_run_scheduler(fake.api);
     }
     expect(&c, GRPC_OK, "");
     Pb__RangeResponse *r = call_answer(&c, 0, &pb__range_response__descriptor);

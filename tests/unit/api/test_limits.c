@@ -20,7 +20,7 @@ static void set_quota(const char *prefix, int64_t bytes)
 
 static const struct quota_account *account_of(const char *prefix)
 {
-    return quota_get(fake.api->tenants.book, slice_str(prefix));
+    return quota_get(fake.api->book, slice_str(prefix));
 }
 
 static void begin_put(struct grpc_call *c, const char *key, size_t size)
@@ -289,14 +289,14 @@ static void a_watch_that_the_server_cancels_stops_counting(void **state)
     create.start_revision = 1;
     call_pb(&c, &watch);
     assert_int_equal(api_charged_tenant(&c)->watch_count, 2);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(api_charged_tenant(&c)->watch_count, 1);
     call_end(&c);
 }
 
 static void a_start_reads_the_use_unless_it_is_outdated(void **state)
 {
-    struct limits *l = fake.api->tenants.limits;
+    struct limits *l = fake.api->limits;
     assert_int_equal(put("a1", 98), GRPC_OK);
     set_quota("a", 1000);
     assert_int_equal(put("a2", 48), GRPC_OK);
@@ -349,7 +349,7 @@ static void reports_scan_the_quotas_once_in_a_pass(void **state)
     assert_int_equal(put("a1", 88), GRPC_OK);
     api_get_limit_stats(fake.api, &stats);
     assert_int_equal(stats.nearly_full_count, 0);
-    api_room_end_pass(&fake.api->passes.hook);
+    api_pass_end(&fake.api->passes->hook);
     api_get_limit_stats(fake.api, &stats);
     assert_int_equal(stats.nearly_full_count, 1);
 }

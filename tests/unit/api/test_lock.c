@@ -11,8 +11,8 @@ static void grant(int64_t id)
 
 static bool has_jobs(void)
 {
-    return !fair_queue_is_idle(&fake.api->slices) ||
-           !fair_queue_is_idle(&fake.api->queues[QUEUE_READ]);
+    return !fair_queue_is_idle(&fake.api->scheduler->slices) ||
+           !fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_READ]);
 }
 
 /* Runs until no proposal, read or job is left. */
@@ -22,10 +22,10 @@ static void settle(void)
         commit();
         confirm_reads(0);
         while (has_jobs()) {
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
         }
         if (watch_wants_catch_up(fake.hub)) {
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
         }
     } while (!list_empty(&fake.proposals) || !list_empty(&fake.reads) ||
              has_jobs());
@@ -76,7 +76,7 @@ static void lock_until_its_turn(struct grpc_call *c)
     call_init(c, "/v3lockpb.Lock/Lock");
     call_pb(c, &q);
     while (list_empty(&fake.proposals)) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     commit();
 }
@@ -162,7 +162,7 @@ static void the_read_after_the_wait_fails(void **state)
     lock_begin(&a, "r", 1);
     lock_begin(&b, "r", 2);
     delete_key("r/1");
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     confirm_reads(ERR_TIMEOUT);
     failed(&b, 2, "etcdserver: request timed out");
     call_end(&b);
@@ -240,7 +240,7 @@ static void a_name_with_too_many_keys_is_rejected(void **state)
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
     grant(1);
-    fake.api->writes.gate.limit = 200 * MVCC_ROW_WORK;
+    fake.api->writes->gate.limit = 200 * MVCC_ROW_WORK;
     uint64_t before = mvcc_work(fake.store.mvcc);
     lock_begin(&c, "r", 1);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
@@ -274,7 +274,7 @@ static void a_candidate_without_a_key_never_leads(void **state)
     campaign_begin(&a, 1, "one");
     campaign_begin(&b, 2, "two");
     delete_key("e/1");
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_false(list_empty(&fake.reads));
     delete_key("e/2");
     settle();

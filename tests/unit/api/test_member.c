@@ -174,7 +174,7 @@ static void promote_on_a_follower(void **state)
     assert_false(c.finished); /* not applied by this member yet */
     fake.members.list[1].is_learner = false;
     api_applied(fake.api);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     expect(&c, GRPC_OK, "");
     call_end(&c);
 }

@@ -34,8 +34,9 @@ static void begin(struct grpc_call *c)
 static void finish(struct grpc_call *c)
 {
     while (!c->finished) {
-        assert_false(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
-        api_later_fire(fake.api);
+        assert_false(
+            fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
+        api_run_scheduler(fake.api);
     }
 }
 
@@ -68,7 +69,7 @@ static void one_after_the_other(void **state)
     begin(&second);
     while (!first.finished) {
         assert_false(second.finished);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     assert_false(second.finished);
     check(&first, 2);
@@ -84,7 +85,7 @@ static void a_client_that_leaves(void **state)
     struct grpc_call c;
     begin(&c);
     call_end(&c);
-    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+    assert_true(fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
 }
 
 /* After a compaction the range starts again, and the answer has no data of the

@@ -61,12 +61,13 @@ static void run_work(struct grpc_call *c)
 
 static void run_slices(struct grpc_call *c)
 {
-    while (c->work || !fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE])) {
+    while (c->work ||
+           !fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE])) {
         assert_false(c->finished);
         if (c->work) {
             run_work(c);
         } else {
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
         }
     }
 }
@@ -132,18 +133,18 @@ static void stream_waits_for_its_reader(void **state)
     c.queued = API_STREAM_QUEUE_BYTES + 1;
     call_pb(&c, &q);
     assert_int_equal(c.count, 1);
-    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+    assert_true(fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
     assert_non_null(c.resume);
     put_one("kk");
     c.resume(&c);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(c.count, 2);
-    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+    assert_true(fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
     /* The revision is compacted while the client does not read, after data was
      * sent. */
     compact_all();
     c.resume(&c);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_true(c.finished);
     assert_int_equal(c.code, 11);
     assert_int_equal(c.count, 2);
@@ -174,7 +175,7 @@ static void offloaded_in_rounds(void **state)
         if (was_offloaded) {
             run_work(&c);
         } else {
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
         }
         rounds += was_offloaded && !c.work;
         if (rounds == 2 && was_offloaded) {
@@ -236,15 +237,15 @@ static void offloaded_to_a_slow_reader(void **state)
     assert_int_equal(c.count, 1);
     assert_null(c.work);
     assert_non_null(c.resume);
-    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+    assert_true(fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
     c.resume(&c);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     run_work(&c);
     assert_int_equal(c.count, 2);
     put_one("kk");
     compact_all();
     c.resume(&c);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(c.code, 11);
     assert_int_equal(c.count, 2);
     call_end(&c);
@@ -263,13 +264,14 @@ static void offloaded_and_gone(void **state)
         assert_int_equal(c.work == NULL, i);
         for (int pass = 0; c.work == NULL; pass++) {
             assert_true(pass < 100);
-            api_later_fire(fake.api);
+            api_run_scheduler(fake.api);
         }
         c.over = true;
         c.method->on_end(&c);
         run_work(&c);
         assert_null(c.work);
-        assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+        assert_true(
+            fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
         buf_release(&c.sent);
         arena_release(&c.arena);
     }

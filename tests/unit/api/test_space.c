@@ -44,7 +44,7 @@ static const struct quota_account *limit_prefix(const char *prefix,
     r.prefix = data_of(prefix);
     r.max_bytes = bytes;
     assert_int_equal(ask("/cofre.Limits/Set", &r), GRPC_OK);
-    return quota_get(fake.api->tenants.book, slice_str(prefix));
+    return quota_get(fake.api->book, slice_str(prefix));
 }
 
 /* The first branch runs if `holds`. NULL is no operation. */
@@ -137,7 +137,7 @@ static void a_follower_catches_up_before_it_refuses(void **state)
     assert_int_equal(write_ops(put("a1", sized(98)), NULL), GRPC_OK);
     assert_int_equal(put_on_follower(false), GRPC_RESOURCE_EXHAUSTED);
     assert_int_equal(put_on_follower(true), GRPC_OK);
-    assert_int_equal(fake.api->tenants.refused_counts[API_LIMIT_BYTES], 1);
+    assert_int_equal(fake.api->refused_counts[API_LIMIT_BYTES], 1);
 }
 
 static Pb__RequestOp *random_op(struct rng *r, int depth)
@@ -311,7 +311,7 @@ static void an_outer_quota_of_keys_hides_no_inner_quota(void **state)
     limit_prefix("ta", 1000);
     limit_prefix("tab", 100);
     tick(1);
-    assert_int_equal(fake.api->tenants.footprints.unused, 1000);
+    assert_int_equal(fake.api->quotas->footprints.unused, 1000);
 }
 
 static void unflushed_keys_count_no_more_than_flushed_ones(void **state)
@@ -434,7 +434,7 @@ static void a_pending_txn_reserves_only_its_largest_branch(void **state)
     assert_int_equal(write_ops(put("b1", "v"), NULL), GRPC_OK);
     assert_int_equal(pending.code, GRPC_OK);
     call_end(&pending);
-    assert_int_equal(fake.api->writes.space, 0);
+    assert_int_equal(fake.api->writes->space, 0);
 }
 
 static void the_check_of_a_full_quota_reads_no_values(void **state)
@@ -455,7 +455,7 @@ static void grant_to(const char *user, int64_t id, int64_t ttl_s)
 {
     assert_int_equal(lease_grant(fake.lessor, id, ttl_s, fake.now_ms, &ttl_s),
                      0);
-    limits_lease_granted(fake.api->tenants.limits, id, slice_str(user));
+    limits_lease_granted(fake.api->limits, id, slice_str(user));
 }
 
 /* With authentication off every user counts as root, who has no limits. */

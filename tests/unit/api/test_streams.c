@@ -55,7 +55,7 @@ static void slow_watch_stream(void **state)
     assert_int_equal(c.count, 3);
     c.queued = 0;
     c.resume(&c);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(c.count, 4);
     check_events(&c, 3, 5, 2);
     put("a", "5");
@@ -219,7 +219,7 @@ static void keepalive_leader(void **state)
     assert_int_equal(c.count, 3);
     fake.status.applied++;
     api_applied(fake.api);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     confirm_reads(0);
     kept(&c, 3, 78, 0);
     kept(&c, 4, 5, 60);
@@ -279,7 +279,7 @@ static void begin_revoke(struct grpc_call *c, int64_t id)
     q.id = id;
     call_init(c, "/etcdserverpb.Lease/LeaseRevoke");
     call_pb(c, &q);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
 }
 
 static void a_renewal_waits_only_for_entries_that_change_its_lease(void **state)
@@ -310,7 +310,7 @@ static void a_renewal_waits_only_for_entries_that_change_its_lease(void **state)
     assert_false(passes_proposals(7));
     commit_all();
     tick(0);
-    assert_int_equal(fake.api->unapplied.leases.capacity, 0);
+    assert_int_equal(fake.api->leases->unapplied.leases.capacity, 0);
 }
 
 /* Ticks until the lease has expired. Returns how long that took. */
@@ -462,7 +462,7 @@ static void keepalive_deposed(void **state)
     lease_demote(fake.lessor);
     fake.status.role = RAFT_FOLLOWER;
     fake.status.leader = 8;
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(fake.forwarded_count, 2);
     assert_int_equal(c.count, 0);
     /* This member leads again before the second answer, which is therefore
@@ -481,7 +481,7 @@ static void keepalive_deposed(void **state)
     stream_begin(&c, "/etcdserverpb.Lease/LeaseKeepAlive");
     keep(&c, 5);
     confirm_reads(ERR_LEADER_CHANGED);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     assert_int_equal(count_of(&fake.reads), 1);
     confirm_reads(0);
     kept(&c, 0, 5, 60);

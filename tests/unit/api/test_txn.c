@@ -24,7 +24,7 @@ static void read_txn(struct grpc_call *c, Pb__TxnRequest *txn, int thread)
     confirm_reads(0);
     for (int i = 0; !c->finished && !c->work; i++) {
         assert_true(i < 1000);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     while (c->work && !c->work(c, c->work_ctx)) {
     }
@@ -87,7 +87,7 @@ static void long_reads(void **state)
             if (c.work) {
                 c.work(&c, c.work_ctx);
             } else {
-                api_later_fire(fake.api);
+                api_run_scheduler(fake.api);
             }
         }
         expect(&c, GRPC_OK, "");
@@ -122,7 +122,7 @@ static void long_reads_begin_again(void **state)
     assert_int_equal(mvcc_compact(m, revision, NULL, NULL), 0);
     mvcc_end(m, ++fake.index, 1);
     while (!c.finished) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     expect(&c, GRPC_OK, "");
     Pb__TxnResponse *r = call_answer(&c, 0, &pb__txn_response__descriptor);
@@ -137,13 +137,13 @@ static void long_reads_begin_again(void **state)
         c.thread = thread;
         call_pb(&c, TXN(IF(), DO(get("m", "n", 0)), DO()));
         confirm_reads(0);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         c.over = true;
         while (c.work && !c.work(&c, c.work_ctx)) {
         }
         call_end(&c);
     }
-    assert_true(fair_queue_is_idle(&fake.api->queues[QUEUE_SLICE]));
+    assert_true(fair_queue_is_idle(&fake.api->scheduler->queues[QUEUE_SLICE]));
 }
 
 /* Comparisons of ranges are made in slices, too. Errors are returned before

@@ -70,7 +70,7 @@ static int waiting_tear_down(void **state)
 static void waiting_run_slice(struct grpc_call *c)
 {
     if (c->work == NULL) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     } else if (c->work(c, c->work_ctx)) {
         c->work = NULL;
         if (c->returned) {

@@ -26,8 +26,8 @@ static int writes_set_up(void **state)
 
 static int writes_tear_down(void **state)
 {
-    assert_int_equal(fake.api->writes.gate.work, 0);
-    assert_true(!fair_queue_peek(&fake.api->queues[QUEUE_WRITE]));
+    assert_int_equal(fake.api->writes->gate.work, 0);
+    assert_true(!fair_queue_peek(&fake.api->scheduler->queues[QUEUE_WRITE]));
     arena_release(&tx_arena);
     return world_free(state);
 }
@@ -35,10 +35,10 @@ static int writes_tear_down(void **state)
 /* Runs the slices, and applies nothing. */
 static void weigh(void)
 {
-    for (int i = 0; fake.api->writes.is_running; i++) {
+    for (int i = 0; fake.api->writes->is_running; i++) {
         uint64_t before = mvcc_work(fake.store.mvcc);
         assert_true(i < 1000);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         assert_in_range(mvcc_work(fake.store.mvcc) - before, 0, 3 << 20);
     }
 }
@@ -75,7 +75,7 @@ static void expect_and_end(struct grpc_call *c, enum grpc_code code)
 static void too_much_work_is_rejected_before_it_is_proposed(void **state)
 {
     struct grpc_call c;
-    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
+    fake.api->writes->gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
     int64_t revision = mvcc_revision(fake.store.mvcc);
     SEND(&c, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0));
     apply_all_writes();
@@ -107,7 +107,7 @@ static void too_much_work_is_rejected_before_it_is_proposed(void **state)
 static void heavy_writes_take_turns_and_light_ones_pass(void **state)
 {
     struct grpc_call first, second, behind, gone, light, late;
-    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 5 / 4;
+    fake.api->writes->gate.limit = KEYS * (ROW + VALUE_BYTES) * 5 / 4;
     SEND(&first, "a", put("x", "1"), get("m", "n", 0));
     SEND(&second, "a", put("x", "2"), get("m", "n", 0));
     SEND(&gone, "a", put("x", "3"));
@@ -152,7 +152,7 @@ static void leases_stay_small_enough_to_be_revoked(void **state)
 {
     enum { LIMIT = 100000, LEASES = 4 };
     struct grpc_call calls[2];
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     for (int64_t id = 1, ttl_s; id <= LEASES; id++) {
         int count = 0;
         assert_int_equal(lease_grant(fake.lessor, id, 10, fake.now_ms, &ttl_s),
@@ -184,7 +184,7 @@ static void pending_puts_count_for_a_lease_without_keys(void **state)
     enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
     static struct grpc_call calls[COUNT];
     int64_t ttl_s;
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
     for (int i = 0; i < COUNT; i++) {
         Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
@@ -204,7 +204,7 @@ static void pending_puts_without_a_lease_count_for_none(void **state)
     enum { LIMIT = 100000, COUNT = LIMIT / ROW * 3 / 4 };
     static struct grpc_call calls[COUNT + 1];
     int64_t ttl_s;
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     assert_int_equal(lease_grant(fake.lessor, 1, 10, fake.now_ms, &ttl_s), 0);
     for (int i = 0; i <= COUNT; i++) {
         Pb__RequestOp *op = put(arena_printf(&tx_arena, "%d", i), "");
@@ -260,7 +260,7 @@ static void the_reservation_covers_the_work(void **state)
         }
         weigh();
         assert_int_equal(count_of(&fake.proposals), CALLS);
-        uint64_t reserved = fake.api->writes.gate.work;
+        uint64_t reserved = fake.api->writes->gate.work;
         uint64_t before = mvcc_work(fake.store.mvcc);
         commit();
         assert_in_range(mvcc_work(fake.store.mvcc) - before, 1, reserved);
@@ -288,7 +288,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
     SEND(&list, "a", get("m", "n", 0), get("m", "n", 0), get("m", "n", 0));
     confirm_reads(0);
-    api_later_fire(fake.api);
+    api_run_scheduler(fake.api);
     SEND(&write, "a", put("x", "1"), get("m", "n", 0), get("m", "n", 0),
          get("m", "n", 0));
     apply_all_writes();
@@ -321,11 +321,11 @@ static void short_of_memory_only_large_responses_wait(void **state)
     assert_false(list.finished || write.finished);
 
     budget.bytes[MEMORY_OUTPUT] = 0;
-    api_room_end_pass(&fake.api->passes.hook);
+    api_pass_end(&fake.api->passes->hook);
     tick(100);
     apply_all_writes();
     for (int i = 0; !list.finished && i < 1000; i++) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     expect_and_end(&list, GRPC_OK);
     expect_and_end(&write, GRPC_OK);
@@ -340,7 +340,7 @@ static void short_of_memory_long_reads_with_small_responses_end(void **state)
         count->request_range->count_only = true;
         SEND(&c, "a", count, count, count);
         confirm_reads(0);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         expect_and_end(&c, revision ? GRPC_OUT_OF_RANGE : GRPC_OK);
     }
 }
@@ -348,7 +348,7 @@ static void short_of_memory_long_reads_with_small_responses_end(void **state)
 static void short_of_memory_only_the_heaviest_writes_wait(void **state)
 {
     struct grpc_call c;
-    fake.api->writes.gate.limit = 4 * KEYS * ROW;
+    fake.api->writes->gate.limit = 4 * KEYS * ROW;
     budget.bytes[MEMORY_INPUT] = 5 * budget.share;
     SEND(&c, "a", del("m0000", "m0500"));
     apply_all_writes();
@@ -366,7 +366,7 @@ static void heavy_revocations_wait_and_are_not_rejected(void **state)
 {
     enum { LEASES = 10 };
     struct grpc_call calls[LEASES];
-    fake.api->writes.gate.limit = 4 * (KEYS / LEASES) * ROW;
+    fake.api->writes->gate.limit = 4 * (KEYS / LEASES) * ROW;
     for (int i = 0; i < KEYS; i++) {
         lease_grant(fake.lessor, 1 + i % LEASES, 60, 0, &(int64_t){0});
         lease_attach(fake.lessor, 1 + i % LEASES,
@@ -396,7 +396,7 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
     budget.share = 256 << 10;
     call_pb(&c, &q);
     for (int i = 0; !c.finished && i < 1000; i++) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
     assert_true(mvcc_work(fake.store.mvcc) - before <
@@ -437,7 +437,7 @@ static void a_limit_may_select_the_largest_values(void **state)
                  slice_of(value, i < LARGE ? 1 : LARGE_BYTES), 0, NULL);
     }
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    fake.api->writes.gate.limit = LARGE * LARGE_BYTES / 2;
+    fake.api->writes->gate.limit = LARGE * LARGE_BYTES / 2;
     for (int limit = LARGE; limit > 0; limit -= LARGE - 1) {
         Pb__RequestOp *range = get("k", "l", 0);
         range->request_range->limit = limit;
@@ -471,7 +471,7 @@ static void sorting_long_keys_counts_as_work(void **state)
     struct grpc_call c;
     put_two_long_buckets(LONG_KEYS);
     store_flush(&fake.store);
-    fake.api->writes.gate.limit = LONG_KEYS * ROW * 2;
+    fake.api->writes->gate.limit = LONG_KEYS * ROW * 2;
     SEND(&c, "a", put("a", ""), del("w", "x"), del("x1", "y"));
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -499,7 +499,7 @@ static void expect_empty_ranges_in_slices(const Pb__TxnRequest *txn)
     assert_false(c.finished);
     for (int i = 0; !c.finished; i++) {
         assert_true(i < 1000);
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
         assert_in_range(mvcc_work(fake.store.mvcc) - before, 0,
                         EMPTY_RANGES / 2 * LONG_KEYS * (ROW + 500));
         before = mvcc_work(fake.store.mvcc);
@@ -541,7 +541,7 @@ static const char *write_until_waiting(struct grpc_call *heavy)
     enum { LIMIT = 4 << 20, SIZE = 2000 };
     struct grpc_call light;
     const char *value = arena_printf(&tx_arena, "%*d", SIZE, 1);
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     for (int i = 0;; i++) {
         assert_in_range(i, 0, LIMIT / 64 / SIZE);
@@ -567,7 +567,7 @@ static void heavy_writers_wait_for_the_flush_of_the_leader(void **state)
 
     /* This member's flushes do not help the leader. */
     store_flush(&fake.store);
-    api_room_end_pass(&fake.api->passes.hook);
+    api_pass_end(&fake.api->passes->hook);
     api_set_peer_flush_lag(fake.api, 7);
     apply_all_writes();
     assert_false(heavy.finished);
@@ -594,7 +594,7 @@ static void an_idle_tenant_gets_no_more_writes_before_a_flush(void **state)
 static void light_writes_pass_one_that_waits_for_a_flush(void **state)
 {
     struct grpc_call heavy, gone, late, light;
-    fake.api->writes.gate.limit = 16 * KEYS * ROW;
+    fake.api->writes->gate.limit = 16 * KEYS * ROW;
     api_set_peer_flush_lag(fake.api, 7);
     SEND(&late, "a", del("m", "n"));
     tick(fake.api->config.request_timeout_ms / 2);
@@ -624,12 +624,12 @@ static void a_write_that_waited_for_a_flush_counts_for_later_ones(void **state)
 {
     enum { LIMIT = 16 * KEYS * ROW, SIZE = LIMIT / 64 };
     struct grpc_call held, later;
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     Pb__RequestOp *all = get("m", "n", 0);
     SEND(&later, "a", put("x", "1"), all, all);
     weigh();
-    uint64_t alone = fake.api->writes.gate.work;
+    uint64_t alone = fake.api->writes->gate.work;
     commit();
     expect_and_end(&later, GRPC_OK);
 
@@ -637,8 +637,8 @@ static void a_write_that_waited_for_a_flush_counts_for_later_ones(void **state)
     SEND(&held, "a", put("m", arena_printf(&tx_arena, "%*d", SIZE, 1)));
     weigh();
     SEND(&later, "a", put("x", "1"), all, all);
-    api_later_fire(fake.api);
-    assert_true(fake.api->writes.is_running);
+    api_run_scheduler(fake.api);
+    assert_true(fake.api->writes->is_running);
     api_set_peer_flush_lag(fake.api, 0);
     weigh();
     assert_int_equal(count_of(&fake.proposals), 2);
@@ -664,7 +664,7 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
     enum { LIMIT = 4 << 20, SIZE = 500 };
     struct grpc_call c;
     char *name = arena_printf(&tx_arena, "%*d", SIZE, 1);
-    fake.api->writes.gate.limit = LIMIT;
+    fake.api->writes->gate.limit = LIMIT;
     fake.api->config.request_bytes_max = 2 * SIZE;
     api_set_peer_flush_lag(fake.api, 7);
     int count = 0;
@@ -686,7 +686,7 @@ static void heavy_writers_wait_for_a_lagging_flush(void **state)
 {
     struct grpc_call heavy;
     budget.share = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
-    api_room_end_pass(&fake.api->passes.hook);
+    api_pass_end(&fake.api->passes->hook);
     const char *value = write_until_waiting(&heavy);
 
     /* Writes through other members can fill the delta again immediately. */
@@ -696,7 +696,7 @@ static void heavy_writers_wait_for_a_lagging_flush(void **state)
         mvcc_put(fake.store.mvcc, slice_str("c"), slice_str(value), 0, NULL);
         mvcc_end(fake.store.mvcc, ++fake.index, 1);
     }
-    api_room_end_pass(&fake.api->passes.hook);
+    api_pass_end(&fake.api->passes->hook);
     apply_all_writes();
     expect_and_end(&heavy, GRPC_OK);
 }
@@ -708,7 +708,7 @@ static void long_keys_at_the_end_of_a_range_count(void **state)
     struct grpc_call c;
     put_two_long_buckets(LONG_KEYS);
     store_flush(&fake.store);
-    fake.api->writes.gate.limit = KEYS * 2 * (ROW + 5) + LONG_KEYS * ROW;
+    fake.api->writes->gate.limit = KEYS * 2 * (ROW + 5) + LONG_KEYS * ROW;
     SEND(&c, "a", del("a", "b"), del("m", long_key('x', "0")));
     apply_all_writes();
     expect_and_end(&c, GRPC_RESOURCE_EXHAUSTED);
@@ -743,7 +743,7 @@ static void passing_newer_versions_counts_as_work(void **state)
         apply_all_writes();
         expect_and_end(&c, GRPC_OK);
     }
-    fake.api->writes.gate.limit = 2 * VERSIONS * MVCC_SKIP_WORK;
+    fake.api->writes->gate.limit = 2 * VERSIONS * MVCC_SKIP_WORK;
     SEND(&c, "a", put("x", ""), old);
     apply_all_writes();
     expect_and_end(&c, GRPC_OK);
@@ -758,7 +758,7 @@ static void nesting_a_response_counts_as_work(void **state)
     Pb__TxnRequest levels[20];
     Pb__RequestOp *ops[21] = {get("m", "n", 0)};
     fake.api->config.txn_ops_max = 128;
-    fake.api->writes.gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
+    fake.api->writes->gate.limit = KEYS * (ROW + VALUE_BYTES) * 3 / 2;
     for (int i = 0; i < 20; i++) {
         pb__txn_request__init(&levels[i]);
         levels[i].success = &ops[i];
@@ -788,7 +788,7 @@ static void fill_without_limits(int64_t free_mib)
 {
     budget.measure = measure;
     free_bytes = free_mib * MIB;
-    fake.api->writes.gate.limit = MIB;
+    fake.api->writes->gate.limit = MIB;
     mvcc_begin(fake.store.mvcc);
     for (int i = 0; i < MANY_KEYS; i++) {
         mvcc_put(fake.store.mvcc,
@@ -836,7 +836,7 @@ static void a_committed_deletion_waits_for_earlier_changes(void **state)
     fill_without_limits(40);
     SEND(&c, "a", del("k", "l"));
     while (list_empty(&fake.proposals)) {
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     fake.status.applied = mvcc_applied_index(fake.store.mvcc);
     budget.share = MIB;
@@ -925,7 +925,7 @@ static void the_time_of_a_long_step_does_not_expire_leases(void **state)
     assert_int_equal(lease_grant(fake.lessor, 1, 5, fake.now_ms, &ttl_s), 0);
     tick(1000);
     fake.api->tick_ms = fake.now_ms += 6000;
-    api_room_spend(fake.api, 1 << 30);
+    api_pass_spend(fake.api, 1 << 30);
     api_applied(fake.api);
     tick(100);
     assert_false(lease_has_expired(fake.lessor, 1, fake.now_ms));

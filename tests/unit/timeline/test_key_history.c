@@ -186,7 +186,7 @@ static void queries_take_turns(void **state)
     for (int i = 0; i < CALLS; i++) {
         assert_in_range(node.asked_count - i, 1, ADMIT_QUERY_SLOTS);
         fake_member_answers(i, slice_of(NULL, 0));
-        api_later_fire(fake.api);
+        api_run_scheduler(fake.api);
     }
     assert_ptr_equal(node.asked[ADMIT_QUERY_SLOTS + 1].ctx,
                      api_call_data(grpc_call_ctx(&calls[CALLS - 1])));
