@@ -121,7 +121,7 @@ USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
 USES_backup := client grpc proto s3 lineage restore times
 PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
-USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient load search timeline webhooks
+USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient webhooks
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib
@@ -188,7 +188,7 @@ ifneq ($(SYSTEM),)
 $(foreach v,NODE_LIBS CLIENT_LIBS CLI_LIBS,$(eval $(v) := $$(SYSTEM_LDLIBS)))
 endif
 
-PROTOS := $(wildcard $(FOLDER_proto)/*.proto node/features/*/*.proto)
+PROTOS := $(wildcard $(FOLDER_proto)/*.proto $(FOLDER_proto)/features/*.proto)
 vpath %.proto $(sort $(dir $(PROTOS)))
 GEN_H := $(patsubst %.proto,$(BUILD)/gen/proto/%.pb-c.h,$(notdir $(PROTOS)))
 GEN_C := $(GEN_H:.h=.c)

@@ -37,7 +37,7 @@ grep -E '\.[ch]$' "$work/changed" >"$work/c"
 # of its own folder and the public headers of the modules that it uses. All headers of base/ and
 # client/backup/ and those that protoc generates for proto are public. USES_ lines name only
 # modules that precede them, so that no layer includes a higher one. server/ and the features meet
-# in features/feature.h, which includes api/call.h. The client may include a feature's table of RPCs.
+# in features/feature.h, which includes api/call.h. Only features and the client use proto/features/.
 lint_layers() {
     make -s --no-print-directory layers >"$work/layers" || return 1
     # Rows must be changed by kvdb's functions, because a defragmentation copies only those
@@ -48,7 +48,7 @@ lint_layers() {
         return 1
     fi
     xargs grep -Hn '^[ 	]*#[ 	]*include[ 	]*"' <"$work/sources" |
-        awk -v layers="$work/layers" -v protos="$(echo node/features/*/*.proto)" '
+        awk -v layers="$work/layers" -v protos="$(cd node/wire/proto/features && echo *.proto)" '
         function fail(why) { printf "%s:%s: %s\n", file, line, why; bad = 1 }
         function module_of(path) {
             while (sub(/\/[^\/]*$/, "", path))
@@ -59,9 +59,10 @@ lint_layers() {
             module["node/features"] = "server"
             n = split(protos, word, " ")
             for (i = 1; i <= n; i++) {
-                split(word[i], part, /[\/.]/)
-                owner[part[4] ".pb-c.h"] = part[3]
+                sub(/proto$/, "pb-c.h", word[i])
+                of_feature[word[i]] = 1
             }
+            of_feature["rpcs.h"] = 1
             while ((getline text < layers) > 0) {
                 n = split(text, word, /[: ]+/)
                 me = word[2]
@@ -82,12 +83,11 @@ lint_layers() {
             me = module_of(file)
             if (me == "") { fail("folder is no module of the Makefile"); next }
             n = split(inc, to, "/")
-            if (inc ~ /\.pb-c\.h$/) {
+            if (inc ~ /\.pb-c\.h$/ || inc == "proto/features/rpcs.h") {
                 if (me != "proto" && !((me, "proto") in uses))
                     fail(me " may not use proto (" inc ")")
-                other = owner[to[n]]
-                if (other != "" && other != me && !((me, other) in uses))
-                    fail(me " may not use the messages of " other)
+                if (to[n] in of_feature && file !~ /^(client|node\/features\/[a-z]+)\//)
+                    fail(me " may not use the RPCs of a feature (" inc ")")
                 next
             }
             if (file ~ /^client\// && inc == "cofre.h") next
@@ -115,25 +115,24 @@ lint_layers() {
             if (other == me || other == "base") next
             if (!((me, other) in uses))
                 fail(me " may not use " other " (see USES_" me ")")
-            else if (other != "backup" && inc != other "/" other ".h" &&
-                     !(file ~ /^client\// && to[2] == "rpcs.h"))
+            else if (other != "backup" && inc != other "/" other ".h")
                 fail(inc " is private to " other ": its public header is " \
                      other "/" other ".h")
         }
         END { exit bad }'
 }
 
-# Checks the references between the objects of the build. The core, and the flags that every build
-# has, use no symbol of a feature. A part of server/ uses only the parts before it in PARTS_server.
+# Checks the references between the objects of the build. The core uses no symbol of a feature.
+# A part of server/ uses only the parts before it in PARTS_server.
 lint_symbols() {
     parts=$(make -s --no-print-directory server-parts) || return 1
     {
         sed -n 's,^\(node/.*\)\.c$,\1.o,p' "$work/sources"
-        sed -n 's,^node/features/.*/\(.*\)\.proto$,gen/proto/\1.pb-c.o,p' "$work/files"
+        sed -n 's,^node/wire/proto/features/\(.*\)\.proto$,gen/proto/\1.pb-c.o,p' "$work/files"
     } | (cd "$BUILD/rel" && xargs nm -A -g -P) >"$work/symbols" || return 1
     awk -v parts="$parts" '
         function is_feature(file) {
-            return file ~ /^(gen|node\/features)\// && file !~ /^node\/features\/[^\/]*\/flags\.c$/
+            return file ~ /^(gen|node\/features)\//
         }
         function rank(file, part) {
             if (split(file, part, "/") < 3 || part[2] != "server" || part[3] == "config") return 0

@@ -79,13 +79,12 @@ struct feature {
     void (*ask_witness)(void *state, const struct raft_witness_request *rq);
 };
 
-/* The Makefile generates this list from the directories in features/. */
+/* The Makefile generates this list from ALL_FEATURES. */
 struct feature_entry {
     const char *name; /* NULL ends the list */
     /* NAME_feature; NULL: this build leaves it out. */
     const struct feature *feature;
-    /* NAME_flags of its flags.c, which every build has, so that it can reject
-     * them by name. NULL: there are none. */
+    /* NAME_flags of config/feature_flags.c. NULL: there are none. */
     const struct flag *flags;
 };
 extern const struct feature_entry feature_list[];

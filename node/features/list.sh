@@ -10,7 +10,7 @@ for name in $1; do
         feature="&${name}_feature"
         ;;
     esac
-    if [ -f "$(dirname "$0")/$name/flags.c" ]; then
+    if grep -q "^const struct flag ${name}_flags" "$(dirname "$0")/../server/config/feature_flags.c"; then
         echo "extern const struct flag ${name}_flags[];"
         flags=${name}_flags
     fi

@@ -3,8 +3,8 @@
 #include <stdarg.h>
 
 #include "cli/cli.h"
-#include "load/rpcs.h"
 #include "proto/election.pb-c.h"
+#include "proto/features/rpcs.h"
 #include "proto/findings.pb-c.h"
 #include "proto/keys.pb-c.h"
 #include "proto/limits.pb-c.h"
@@ -14,8 +14,6 @@
 #include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
 #include "proto/users.pb-c.h"
-#include "search/rpcs.h"
-#include "timeline/rpcs.h"
 
 /* The columns of proto/rpcs.h. An RPC without a path has no message types
  * there. */

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "proto/features/rpcs.h"
 #include "proto/times.pb-c.h"
-#include "timeline/rpcs.h"
 
 enum {
     ANSWER_MS = 1000,

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/metric.h"
+#include "proto/features/rpcs.h"
 #include "proto/load.pb-c.h"
-#include "rpcs.h"
 #include "state.h"
 
 enum { PREFIXES = 10 };

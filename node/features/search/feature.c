@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "features/feature.h"
+#include "proto/features/rpcs.h"
 #include "proto/keys.pb-c.h"
-#include "rpcs.h"
 
 enum {
     KEY_LIST_ENTRIES_MAX = 1000, /* in a response */

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "internal.h"
-#include "rpcs.h"
+#include "proto/features/rpcs.h"
 
 enum {
     /* ticks further apart mean that the process or the clock has stopped */

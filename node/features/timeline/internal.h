@@ -27,7 +27,7 @@ struct timeline {
     int64_t callers_saved_s;
 };
 
-/* The methods of rpcs.h. */
+/* The methods of TIMELINE_RPCS. */
 void timeline_list_callers(struct grpc_call *call, struct slice message);
 void timeline_key_history(struct grpc_call *call, struct slice message);
 
