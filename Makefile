@@ -89,13 +89,18 @@ USES_lifecycle := formation
 USES_findings := proto replica
 USES_peer := proto net http1 raft snapshot
 
-IN_state := auth authfile lease watch quota limit apply
+IN_state := auth authfile lease watch quota limit apply datadir hookdef
 USES_auth := proto kvdb
 USES_authfile := proto auth
 USES_lease := proto kvdb
 USES_watch := proto mvcc
 USES_limit := proto kvdb mvcc auth lease quota
 USES_apply := proto v2entry mvcc lease auth limit kvdb
+USES_datadir := proto wal kvdb snapshot mvcc v2entry raft replica lifecycle
+# Modules that a feature shares with cofrectl. They log nothing, and a node links them only with that feature.
+SHARES_takeover := datadir
+SHARES_webhooks := hookdef
+SHARED_MODULES := $(foreach f,$(ALL_FEATURES),$(SHARES_$(f)))
 
 IN_api := api admin
 USES_api := proto net grpc kvdb snapshot mvcc lease auth authfile watch quota limit apply replica
@@ -105,23 +110,23 @@ USES_admin := net h2 grpc
 
 IN_server := config server
 USES_config := net logfile
-LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(IN_state)
+LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(filter-out $(SHARED_MODULES),$(IN_state))
 USES_server := $(LIBRARY_MODULES) $(IN_api) config
 # Subdirectories of the server module that are not modules themselves, bottom first. Each may use those before it.
 PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair departure neighbours survey start
 
 # A feature reaches api and server only through features/feature.h.
 IN_features := $(ALL_FEATURES)
-$(foreach f,$(ALL_FEATURES),$(eval USES_$(f) := $(LIBRARY_MODULES) config $(NEEDS_$(f))))
+$(foreach f,$(ALL_FEATURES),$(eval USES_$(f) := $(LIBRARY_MODULES) config $(SHARES_$(f)) $(NEEDS_$(f))))
 MODULES := $(foreach l,$(LAYERS),$(IN_$(l)))
 
 # The client: its library, the tools for data directories, backups, and the command line.
 CLIENT_MODULES := client restore backup cli
 USES_client := net h2 grpc proto snapshot
-USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle takeover
+USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle datadir
 USES_backup := client grpc proto s3 lineage restore times
 PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
-USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient webhooks
+USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle restore srv times httpclient hookdef
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib
@@ -224,7 +229,7 @@ $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 
 # The names of components that --log-level accepts. OLD=NEW is a former name, which still works.
 FORMER_NAMES := service=api restore=takeover $(foreach f,$(ALL_FEATURES),$(FORMER_NAMES_$(f):%=%=$(f)))
-$(FLAVOURS:%=$(BUILD)/%/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(MODULES))"' -DCOFRE_FORMER_COMPONENTS='"$(strip $(FORMER_NAMES))"'
+$(FLAVOURS:%=$(BUILD)/%/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(filter-out $(SHARED_MODULES),$(MODULES)))"' -DCOFRE_FORMER_COMPONENTS='"$(strip $(FORMER_NAMES))"'
 
 # The commit that a node reports. The header is rewritten only when the commit changes. Outside a git checkout, set it with COMMIT=...
 COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/null))

@@ -31,7 +31,7 @@ UNIT_MODULES := $(notdir $(patsubst %/,%,$(dir $(wildcard tests/unit/*/test_*.c)
 UNIT_MODULES := $(sort $(UNIT_MODULES))
 # The modules that tests link in addition to those that their module uses.
 $(foreach m,$(ALL_FEATURES),$(eval UNIT_USES_$(m) := server))
-UNIT_USES_takeover += restore
+UNIT_USES_datadir := restore
 UNIT_USES_findings := server
 UNIT_USES_config := server $(ALL_FEATURES)
 define unit_rules
@@ -44,6 +44,7 @@ unit-$(1): $$(UNIT_BIN_$(1))
 endef
 $(foreach m,$(UNIT_MODULES),$(eval $(call unit_rules,$(m))))
 $(foreach n,$(filter-out restore=%,$(FORMER_NAMES)),$(eval unit-$(subst =,: unit-,$(n))))
+unit-takeover: unit-datadir
 $(UNIT_BIN_config): $(BUILD)/san/gen/features/all.o
 # Libraries of test code that all tests of a module use.
 $(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.o
@@ -121,7 +122,7 @@ FUZZ_cofrectl := cli
 WRAP_cofrectl := cli_exit pflag_init pflag_release
 FUZZ_config := config
 FUZZ_dns := srv
-FUZZ_etcd_log := takeover
+FUZZ_etcd_log := datadir
 FUZZ_grpc_client := grpc
 WITH_grpc_client := wire frames
 FUZZ_grpc_frame := grpc
@@ -182,7 +183,7 @@ test-unit test-sim test-e2e:
 	@$(foreach s,$(SUITES),$(MAKE) --no-print-directory $(s) &&) true
 # The tests of one feature, such as make test-audit.
 $(ALL_FEATURES:%=test-%): test-%: e2e-programs
-	@$(if $(wildcard tests/unit/$*),$(MAKE) --no-print-directory unit-$*)
+	@$(if $(filter $* $(SHARES_$*),$(UNIT_MODULES)),$(MAKE) --no-print-directory unit-$*)
 	@$(if $(wildcard tests/e2e/$*),BUILD=$(BUILD) tests/e2e.sh tests/e2e/$*/*.bats)
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.

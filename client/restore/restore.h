@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/slice.h"
-#include "takeover/takeover.h"
+#include "datadir/datadir.h"
 
 struct restore_options {
     const char *snapshot; /* or the store file of a member */

@@ -3,14 +3,14 @@
  * consecutive and no larger than the file. Reading from a later index must
  * only omit the first entries.
  */
-#include "takeover/etcd_log.h"
+#include "datadir/etcd_log.h"
 
 #include "../lib/etcd_records.h"
 
 #include "base/crc32c.h"
+#include "datadir/datadir.h"
 #include "fuzz.h"
 #include "proto/proto.h"
-#include "takeover/takeover.h"
 
 enum { HEAD_BYTES = 8 };
 

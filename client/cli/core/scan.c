@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "webhooks/webhooks.h"
+#include "hookdef/hookdef.h"
 
 enum {
     PAGE_BYTES = 4 << 20,

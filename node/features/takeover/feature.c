@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "datadir/datadir.h"
 #include "features/feature.h"
-#include "takeover.h"
 
 static int takeover_convert(struct node *n, const struct restore_etcd *etcd)
 {

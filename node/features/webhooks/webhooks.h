@@ -4,26 +4,7 @@
  *
  *   watch hub --> hook --> POST --> delivered revision --> store
  *
- * A hook is an ordinary key, HOOKS_PREFIX and its name, with a JSON object:
- *
- *   {"prefix":"app/","url":"https://example.com/changes","signed":true}
- *
- * So etcd members apply the same entries, and snapshots and backups
- * contain it. Its progress is a second key, with HOOKS_PROGRESS at the end:
- *
- *   {"revision":17,"error":"example.com:443: connection refused","since":1766}
- *
- * The leader writes it only from time to time, so a new leader may repeat some
- * changes. `error` is the reason of the last failed POST, and `since` the time
- * of the first in a row, in seconds since 1970; both are absent after a
- * success.
- *
- * Secrets are not in the store's keys, which other users may be allowed to
- * read, but in roles, which only root can read. The role with the name of the
- * hook's key has the secret for signatures. With "headers":true the role with
- * HOOKS_HEADERS at the end has the hook's URL and then its headers, a line
- * each. The URL keeps them from being sent to another one. "login":true is for
- * cofrectl: the first header has the user and password of the given URL.
+ * hookdef/hookdef.h describes how hooks are stored.
  *
  * Pure, except that it reads mvcc. Loop thread only. Memory: a hook holds the
  * changes of one response of the watch hub and one body; while a target is slow
@@ -35,14 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/slice.h"
-
-/* The core lets only root change these keys: API_RESERVED_PREFIX. */
-#define HOOKS_PREFIX "cofre/hooks/"
-#define HOOKS_PROGRESS "/progress"
-#define HOOKS_HEADERS "/headers"
-/* The revisions that a hook is behind, in /metrics of the leader. */
-#define HOOKS_METRIC "cofre_hook_behind_revisions"
+#include "hookdef/hookdef.h"
 
 struct hook;
 struct hooks;
@@ -50,13 +24,9 @@ struct mvcc;
 struct watch_hub;
 
 enum {
-    HOOKS_MAX = 64, /* newer ones wait until an older one is removed */
-    HOOKS_NAME_BYTES_MAX = 64,
     /* Limit of a body, until the target shows that it needs a lower one. A
      * larger value has a body of its own. */
     HOOKS_BODY_BYTES = 256 << 10,
-    HOOKS_OWN_HEADERS_MAX = 16,            /* headers that a user adds */
-    HOOKS_OWN_HEADER_BYTES_MAX = 16 << 10, /* all of them */
     HOOKS_HEADERS_MAX = HOOKS_OWN_HEADERS_MAX + 6,
     HOOKS_RETRY_MS_MIN = 1000, /* doubled after each failure */
     HOOKS_RETRY_MS_MAX = 60000,
@@ -128,11 +98,5 @@ struct hooks_stats {
 void hooks_each(struct hooks *all,
                 void (*visit)(void *ctx, const struct hooks_stats *stats),
                 void *ctx);
-
-/* Whether a name may be that of a hook: letters, digits, "-" and "_". */
-bool hooks_is_name(struct slice name);
-/* Checks headers that a user adds: "Name: value", a line each. Returns NULL, or
- * the reason why they cannot be sent, which quotes none of them. */
-const char *hooks_check_headers(const char *lines);
 
 #endif

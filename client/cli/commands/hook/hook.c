@@ -7,9 +7,9 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "cli/cli.h"
+#include "hookdef/hookdef.h"
 #include "httpclient/httpclient.h"
 #include "proto/lineage.pb-c.h"
-#include "webhooks/webhooks.h"
 
 enum { VALUE_BYTES_MAX = 64 << 10, SECRET_BYTES = 32 };
 

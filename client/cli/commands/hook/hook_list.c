@@ -12,7 +12,7 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
-#include "webhooks/webhooks.h"
+#include "hookdef/hookdef.h"
 
 enum { PROGRESS_MS = 50, COUNT_MAX = 10000 };
 

@@ -6,7 +6,7 @@
 #include "cli/core/at.h"
 #include "cli/core/scan.h"
 #include "cli/formats/pairs.h"
-#include "webhooks/webhooks.h"
+#include "hookdef/hookdef.h"
 
 enum { OUTPUT_BYTES = 64 << 10 }; /* bytes per write */
 

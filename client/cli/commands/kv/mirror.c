@@ -17,8 +17,8 @@
 #include "cli/core/progress.h"
 #include "cli/core/scan.h"
 #include "copy_leases.h"
+#include "hookdef/hookdef.h"
 #include "proto/proto.h"
-#include "webhooks/webhooks.h"
 
 enum {
     BATCH_FULL_BYTES = 512 << 10,

@@ -1,6 +1,6 @@
 /* Reads the write-ahead log of an etcd member. */
-#ifndef TAKEOVER_ETCD_LOG_H
-#define TAKEOVER_ETCD_LOG_H
+#ifndef DATADIR_ETCD_LOG_H
+#define DATADIR_ETCD_LOG_H
 
 #include <stdbool.h>
 #include <stdint.h>

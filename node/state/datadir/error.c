@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/err.h"
+#include "datadir.h"
 #include "snapshot/snapshot.h"
-#include "takeover.h"
 
 enum { ERROR_SIZE_MAX = 4096 };
 

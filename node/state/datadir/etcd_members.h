@@ -1,6 +1,6 @@
 /* Reads the members of a cluster from the files of etcd up to 3.5. */
-#ifndef TAKEOVER_ETCD_MEMBERS_H
-#define TAKEOVER_ETCD_MEMBERS_H
+#ifndef DATADIR_ETCD_MEMBERS_H
+#define DATADIR_ETCD_MEMBERS_H
 
 #include "etcd_log.h"
 #include "replica/replica.h"

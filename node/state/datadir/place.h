@@ -18,8 +18,8 @@
  *   member/etcd-<version>-<time>/,
  *   <log>/etcd-<version>-<time>/             etcd's files
  */
-#ifndef TAKEOVER_PLACE_H
-#define TAKEOVER_PLACE_H
+#ifndef DATADIR_PLACE_H
+#define DATADIR_PLACE_H
 
 #include <stdbool.h>
 

@@ -4,8 +4,8 @@
  * calling thread and log nothing; restore_error_text() has the reason of a
  * failure.
  */
-#ifndef TAKEOVER_TAKEOVER_H
-#define TAKEOVER_TAKEOVER_H
+#ifndef DATADIR_DATADIR_H
+#define DATADIR_DATADIR_H
 
 #include "mvcc/mvcc.h"
 #include "replica/replica.h"

@@ -7,9 +7,9 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "datadir.h"
 #include "kvdb/kvdb.h"
 #include "lifecycle/lifecycle.h"
-#include "takeover.h"
 
 static void stage(struct kvdb *db, enum kvdb_table table, uint64_t id,
                   struct slice value)

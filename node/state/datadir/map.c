@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "takeover.h"
+#include "datadir.h"
 
 int restore_map(const char *path, struct slice *ret_file)
 {

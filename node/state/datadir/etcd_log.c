@@ -20,9 +20,9 @@
 #include "base/crc32c.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "datadir.h"
 #include "proto/proto.h"
 #include "raft/raft.h"
-#include "takeover.h"
 #include "v2entry/v2entry.h"
 
 enum record { METADATA = 1, ENTRY, HARD_STATE, CRC, SNAPSHOT };

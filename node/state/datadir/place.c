@@ -13,8 +13,8 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "datadir.h"
 #include "etcd_log.h"
-#include "takeover.h"
 
 #define STORE "store.mdb"
 

@@ -19,12 +19,12 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "datadir.h"
 #include "etcd_log.h"
 #include "etcd_members.h"
 #include "mvcc/mvcc.h"
 #include "place.h"
 #include "snapshot/snapshot.h"
-#include "takeover.h"
 #include "wal/wal.h"
 
 enum {

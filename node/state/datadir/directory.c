@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "takeover.h"
+#include "datadir.h"
 
 enum { MB = 1000000 };
 

@@ -11,7 +11,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/rng.h"
-#include "takeover/etcd_log.h"
+#include "datadir/etcd_log.h"
 
 static uint32_t crc;
 

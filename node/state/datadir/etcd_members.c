@@ -5,10 +5,10 @@
 #include "base/crc32c.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "datadir.h"
 #include "proto/internal.pb-c.h"
 #include "proto/membership.pb-c.h"
 #include "proto/proto.h"
-#include "takeover.h"
 
 enum { FIELDS = 3 };
 
