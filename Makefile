@@ -228,7 +228,7 @@ $(FIELDS): $(FOLDER_proto)/fields.awk $(PROTOS)
 	$(Q)awk -f $< $(patsubst %,$(FOLDER_proto)/%.proto,kv auth rpc internal lease lock election raft) >$@
 
 # The names of components that --log-level accepts. OLD=NEW is a former name, which still works.
-FORMER_NAMES := service=api restore=takeover $(foreach f,$(ALL_FEATURES),$(FORMER_NAMES_$(f):%=%=$(f)))
+FORMER_NAMES := service=api restore=takeover tcpproxy=proxy fair=sharing callers=timeline hooks=webhooks
 $(FLAVOURS:%=$(BUILD)/%/node/base/log.o): CPPFLAGS += -DCOFRE_COMPONENTS='"$(sort $(LAYERS) $(filter-out $(SHARED_MODULES),$(MODULES)))"' -DCOFRE_FORMER_COMPONENTS='"$(strip $(FORMER_NAMES))"'
 
 # The commit that a node reports. The header is rewritten only when the commit changes. Outside a git checkout, set it with COMMIT=...
@@ -276,8 +276,8 @@ $(SAY) LINK $@
 $(Q)$(or $(CC_$(1)),$(CC)) $(CFLAGS_$(1)) $(LDFLAGS_$(1)) $(MAP) $(WRAPPED:%=-Wl,--wrap=%) $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(2) -o $@ $(SIFT)
 endef
 archives = $(foreach m,$(sort $(call closure,$(2)) base),$(BUILD)/$(1)/lib$(m).a)
-# $(call node_parts,FLAVOUR,LIST): everything in a node except main(). The linker takes only the flags from the archives of features that the list leaves out.
-node_parts = $(BUILD)/$(1)/gen/features/$(2).o $(call archives,$(1),server $(ALL_FEATURES)) $(LLHTTP)
+# $(call node_parts,FLAVOUR,LIST): everything in a node except main().
+node_parts = $(BUILD)/$(1)/gen/features/$(2).o $(call archives,$(1),server $(call features_of,$(2))) $(LLHTTP)
 
 SONAME := libcofre.so.0
 MAP :=

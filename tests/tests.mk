@@ -198,7 +198,7 @@ $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel
 $(BUILD)/faults/witness_contract: private WRAPPED := link
 $(BUILD)/faults/witness_contract: $(BUILD)/rel/tests/faults/witness_contract.o $(call archives,rel,witness) | $(LLHTTP)
 	$(call link,rel,$(LLHTTP) $(NODE_LIBS))
-lint: all
+lint: all $(ALL_FEATURES:%=$(BUILD)/rel/lib%.a)
 	@deploy/deps.sh test || true
 	@BUILD=$(BUILD) tests/lint.sh
 e2e-programs: all $(FEATURE_PROGRAMS) $(BUILD)/tls/hold $(BUILD)/tls/silent $(BUILD)/bench/steady $(FAULT_PROGRAMS)

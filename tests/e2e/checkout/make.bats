@@ -13,6 +13,19 @@ load ../helper
     done
 }
 
+# A dry run is enough, because lint rejects includes from modules that a build does not link.
+@test "the minimal build is the same without the features' directories" {
+    plan() { MAKEFLAGS='' make -n FEATURES= BUILD=build SYSTEM_LIBS= all libraries; }
+    cd "$BATS_TEST_TMPDIR"
+    cp -R "$ROOT"/{Makefile,VERSION,node} .
+    ln -s "$ROOT"/{client,deploy} .
+    plan >with
+    rm -r node/features/*/
+    plan >without
+    grep -q node/server/main.c without
+    diff with without
+}
+
 @test "git and Docker ignore the secrets that the manual creates in the checkout" {
     local list file
     for list in .gitignore .dockerignore; do

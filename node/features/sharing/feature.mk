@@ -1,1 +1,0 @@
-FORMER_NAMES_sharing := fair
