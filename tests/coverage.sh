@@ -14,7 +14,7 @@ report() { # NAME FILE...
         gcov --no-output --object-directory "$build/cover/${file%/*}" "$file" 2>/dev/null |
             sed -n "\\|^File '$file'|{n;s|^Lines executed:\\(.*\\)% of |$file \\1 |p}"
     done | awk -v name="$name" -v files=$# -v least=$PERCENT_MIN '
-        { printf "  %-34s %3.0f%% of %d\n", $1, $2, $3; executed += $2 * $3; lines += $3 }
+        { printf "  %-40s %3.0f%% of %d\n", $1, $2, $3; executed += $2 * $3; lines += $3 }
         END {
             if (NR != files) { print name ": gcov has not reported all files"; exit 1 }
             printf "%s: %.1f%% of %d lines\n", name, executed / lines, lines
@@ -25,6 +25,7 @@ report() { # NAME FILE...
 find "$build/cover" -name '*.gcda' -delete
 "$build/life.cover" --from 40000000 --runs 500 --jobs "$jobs"
 status=0
-report "node/api without its HTTP server" node/api/*.c || status=1
+mapfile -t api < <(find node/api -name '*.c' ! -path '*/admin/*' | sort)
+report "node/api without its HTTP server" "${api[@]}" || status=1
 report node/state node/state/*/*.c || status=1
 exit $status

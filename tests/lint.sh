@@ -123,9 +123,10 @@ lint_layers() {
 }
 
 # Checks the references between the objects of the build. The core uses no symbol of a feature.
-# A part of server/ uses only the parts before it in PARTS_server.
+# A part of api/ or server/ uses only the parts before it in PARTS_api or PARTS_server. The files
+# above the parts come last.
 lint_symbols() {
-    parts=$(make -s --no-print-directory server-parts) || return 1
+    parts=$(make -s --no-print-directory parts) || return 1
     {
         sed -n 's,^\(node/.*\)\.c$,\1.o,p' "$work/sources"
         sed -n 's,^node/wire/proto/features/\(.*\)\.proto$,gen/proto/\1.pb-c.o,p' "$work/files"
@@ -134,9 +135,9 @@ lint_symbols() {
         function is_feature(file) {
             return file ~ /^(gen|node\/features)\//
         }
-        function rank(file, part) {
-            if (split(file, part, "/") < 3 || part[2] != "server" || part[3] == "config") return 0
-            return part[3] in order ? order[part[3]] : count + 1
+        function rank(file, part, name) {
+            name = split(file, part, "/") > 3 ? part[2] "/" part[3] : part[2]
+            return name in order ? order[name] : 0
         }
         BEGIN { count = split(parts, name, " "); for (i = 1; i <= count; i++) order[name[i]] = i }
         { file = $1; sub(/\.o:$/, ".c", file) }
@@ -144,7 +145,7 @@ lint_symbols() {
         $3 != "U" || is_feature(file) || !($2 in home) { next }
         is_feature(home[$2]) { print file ": uses " $2 " of the feature in " home[$2]; bad = 1 }
         rank(home[$2]) > rank(file) {
-            print file ": uses " $2 " of " home[$2] ", which follows it in PARTS_server"
+            print file ": uses " $2 " of " home[$2] ", which follows it in the Makefile"
             bad = 1
         }
         END { exit bad }' "$work/symbols" "$work/symbols"
@@ -152,13 +153,13 @@ lint_symbols() {
 
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
-    # These files of pure features connect them with the member.
-    grep -E '^node/[a-z]+/(lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|timeline|load|sharing|quota|limit|findings|webhooks|hookdef|apply|flush_rule)/' "$work/sources" |
-        grep -vE '^node/features/[a-z]+/feature\.c$' >"$work/pure" || return 0
+    # These files of pure features connect them with the member. Memory accounts need a mutex.
+    grep -E '^node/[a-z]+/(admission|lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|timeline|load|sharing|quota|limit|findings|webhooks|hookdef|apply|flush_rule)/' "$work/sources" |
+        grep -vE '^node/(features/[a-z]+/feature\.c$|api/)' >"$work/pure" || return 0
     banned='unistd|fcntl|poll|time|pthread|signal|dirent|netdb|uv|lmdb|sys/.*'
     banned="$banned|arpa/.*|netinet/.*|microhttpd"
     if xargs grep -HnE "^ *# *include *<($banned)\.h>" <"$work/pure" |
-        grep -v '<sys/types\.h>' >"$work/out"; then
+        grep -vE '<sys/types\.h>|^node/base/admission/memory\.h:.*<pthread\.h>' >"$work/out"; then
         sed 's/$/   a pure core does no I\/O and reads no clock/' "$work/out"
         return 1
     fi

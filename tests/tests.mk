@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers server-parts unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers parts unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -217,11 +217,11 @@ test-k8s: all
 # Restarts servers under programs with the client library. make storm RESTARTS=n
 storm: all libraries
 	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/library/storm.bats
-# For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include. Then the parts of server/.
+# For tests/lint.sh: the folder of each module, its name, and the modules whose public headers it may include. Then the parts of api/ and server/.
 layers:
 	@$(foreach m,$(MODULES) $(CLIENT_MODULES),echo '$(FOLDER_$(m)) $(m): $(sort base $(USES_$(m)))';)
-server-parts:
-	@echo $(PARTS_server)
+parts:
+	@echo $(PARTS_api:%=api/%) api $(PARTS_server:%=server/%) server
 
 # Searches all states of the models in tests/model. make model TERMS=5 ENTRIES=4 takes a minute and 2 GB.
 model:

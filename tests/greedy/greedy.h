@@ -288,6 +288,8 @@ uint64_t memory_take_peak(void);
 
 /* ---- quiet.c ---- */
 void quiet_start(void);
+/* Prints its longest waits since the last report. */
+void quiet_report(void);
 /* Waits for a whole round of the quiet tenant's requests and their events.
  * Returns the revision that its watch has reached. */
 uint64_t quiet_await_round(void);

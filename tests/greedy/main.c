@@ -174,6 +174,7 @@ static uint64_t run_and_check(const struct kind *k)
            "%lu MiB\n",
            succeeded, loop_clock_ms(root.loop) - began_ms,
            memory_take_peak() >> 20, work >> 20);
+    quiet_report();
     return succeeded;
 }
 

@@ -21,6 +21,36 @@ static struct user quiet;
 static atomic_ulong round_count, written_revision, watched_revision;
 static atomic_bool must_rest, is_resting;
 
+/* Real time depends on the machine, so these are reported and not checked. */
+static atomic_ulong slowest_call_ms, slowest_round_ms;
+
+static void quiet_note_time(atomic_ulong *slowest_ms, uint64_t began_ms)
+{
+    uint64_t took_ms = loop_clock_ms(quiet.loop) - began_ms;
+    if (took_ms > *slowest_ms) {
+        *slowest_ms = took_ms;
+    }
+}
+
+static struct slice quiet_ask(const char *path, struct buf *request)
+{
+    uint64_t began_ms = loop_clock_ms(quiet.loop);
+    struct slice response = user_ask(&quiet, path, request);
+    quiet_note_time(&slowest_call_ms, began_ms);
+    return response;
+}
+
+void quiet_report(void)
+{
+    enum { GOAL_DEADLINE_MS = 5000, GOAL_TTL_MS = 10000 };
+    uint64_t call_ms = atomic_exchange(&slowest_call_ms, 0),
+             round_ms = atomic_exchange(&slowest_round_ms, 0);
+    printf("    quiet tenant: slowest call %lu ms (%s 5 s), longest gap "
+           "between renewals %lu ms (%s 10 s)\n",
+           call_ms, call_ms <= GOAL_DEADLINE_MS ? "within" : "OVER", round_ms,
+           round_ms <= GOAL_TTL_MS ? "within" : "OVER");
+}
+
 static void quiet_on_events(void *ctx, struct slice message)
 {
     struct proto_field f;
@@ -88,7 +118,7 @@ static void quiet_swap(struct slice key, uint64_t revision)
     m = op_begin(&b, TXN_REQUEST_FAILURE, REQUEST_OP_REQUEST_RANGE);
     proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
     op_end(&b, m);
-    struct slice response = user_ask(&quiet, KV "Txn", &b);
+    struct slice response = quiet_ask(KV "Txn", &b);
     if (!field_of(response, TXN_RESPONSE_SUCCEEDED).value) {
         greedy_fail("the quiet tenant's comparison has failed");
     }
@@ -101,10 +131,10 @@ static void quiet_lock(uint64_t lease)
     struct buf b = BUF_INIT(SIZE_MAX);
     proto_add_bytes(&b, LOCK_REQUEST_NAME, slice_str(QUIET_PREFIX "lock"));
     proto_add_u64(&b, LOCK_REQUEST_LEASE, lease);
-    struct slice locked = user_ask(&quiet, "/v3lockpb.Lock/Lock", &b);
+    struct slice locked = quiet_ask("/v3lockpb.Lock/Lock", &b);
     proto_add_bytes(&b, UNLOCK_REQUEST_KEY,
                     field_of(locked, LOCK_RESPONSE_KEY).bytes);
-    user_ask(&quiet, "/v3lockpb.Lock/Unlock", &b);
+    quiet_ask("/v3lockpb.Lock/Unlock", &b);
 }
 
 /* The newest key in the response must be the one that was written last. */
@@ -181,7 +211,7 @@ static void *quiet_run(void *ctx)
     loop_new(&l);
     user_log_in(&quiet, l, node_count > 1 ? QUIET_NODE : 0, "quiet");
     proto_add_u64(&b, LEASE_GRANT_REQUEST_TTL, TTL_S);
-    struct slice granted = user_ask(&quiet, LEASE "LeaseGrant", &b);
+    struct slice granted = quiet_ask(LEASE "LeaseGrant", &b);
     uint64_t lease = field_of(granted, LEASE_GRANT_RESPONSE_ID).value;
     quiet_watch(revision_of(granted) + 1);
     for (;; round_count++) {
@@ -189,30 +219,34 @@ static void *quiet_run(void *ctx)
             is_resting = must_rest;
             usleep(PAUSE_US);
         } while (is_resting);
+        uint64_t began_ms = loop_clock_ms(l);
         char name[] = QUIET_PREFIX "A";
         name[sizeof name - 2] += round_count % KEYS;
         struct slice key = slice_str(name);
         quiet_add_put(&b, key, lease);
-        quiet_swap(key, revision_of(user_ask(&quiet, KV "Put", &b)));
+        quiet_swap(key, revision_of(quiet_ask(KV "Put", &b)));
         proto_add_bytes(&b, RANGE_REQUEST_KEY, key);
-        quiet_check_range(user_ask(&quiet, KV "Range", &b));
+        quiet_check_range(quiet_ask(KV "Range", &b));
         quiet_add_prefix(&b);
-        quiet_check_range(user_ask(&quiet, KV "Range", &b));
+        quiet_check_range(quiet_ask(KV "Range", &b));
         if (round_count % ROUNDS_PER_BURST == 0) {
+            uint64_t burst_ms = loop_clock_ms(l);
             quiet_burst(key);
             quiet_list_over_http();
+            quiet_note_time(&slowest_call_ms, burst_ms);
         }
         quiet_add_prefix(&b);
-        user_ask(&quiet, KV "RangeStream", &b);
+        quiet_ask(KV "RangeStream", &b);
         quiet_lock(lease);
         proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_ID, lease);
         proto_add_u64(&b, LEASE_TIME_TO_LIVE_REQUEST_KEYS, 1);
-        user_ask(&quiet, LEASE "LeaseTimeToLive", &b);
+        quiet_ask(LEASE "LeaseTimeToLive", &b);
         proto_add_u64(&b, LEASE_KEEP_ALIVE_REQUEST_ID, lease);
-        struct slice renewed = user_ask(&quiet, LEASE "LeaseKeepAlive", &b);
+        struct slice renewed = quiet_ask(LEASE "LeaseKeepAlive", &b);
         if (field_of(renewed, LEASE_KEEP_ALIVE_RESPONSE_TTL).value != TTL_S) {
             greedy_fail("the quiet tenant has lost its lease");
         }
+        quiet_note_time(&slowest_round_ms, began_ms);
     }
     return NULL;
 }

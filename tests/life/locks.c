@@ -115,7 +115,7 @@ static void locks_on_renewed(void *ctx, int err, int64_t ttl_s)
     }
 }
 
-/* The leader renews after a read index, as api/keepalive.c does. */
+/* The leader renews after a read index, as api/lease/keepalive.c does. */
 static void locks_on_leading(struct replica_read *rd, int err)
 {
     struct renewing *r = container_of(rd, struct renewing, read);

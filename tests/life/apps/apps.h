@@ -142,6 +142,8 @@ void liveness_disturb(void);
 /* Since when the member has had to serve all requests; UINT64_MAX: it need not.
  * NULL means the leader. */
 uint64_t liveness_serving_ms(const struct process *p);
+/* Call when a request that does not block gets its response. */
+void liveness_check_deadline(const struct stream *s, uint64_t sent_ms);
 /* The name of a counter that should be 0 without clients; NULL: all are. */
 const char *liveness_find_leak(const struct node *n);
 

@@ -113,6 +113,9 @@ void *client_call(const char *path, const ProtobufCMessage *request,
         stream_send(s, request, true);
         void *response = stream_receive(
             s, type, world.now_ms + (o.cancel_ms ? o.cancel_ms : CALL_MS));
+        if (response && !o.cancel_ms) {
+            liveness_check_deadline(s, s->opened_ms);
+        }
         if (response || (o.cancel_ms && !s->has_ended)) {
             life_trace("%s: %s on %s: %s", app->name, path, h->name,
                        response ? "OK" : "canceled");

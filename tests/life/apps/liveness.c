@@ -19,11 +19,16 @@ enum {
        before that, and again after it if the slow member votes late. */
     ELECTIONS_MAX = 3,
     LEADERLESS_MS = 15 * SECOND,
+    /* A light client gets each response in this time, next to a heavy one, */
+    DEADLINE_MS = 5 * SECOND,
+    /* unless the slowest disk, link and witness together take longer than this.
+     */
+    DEADLINE_DELAYS_MS = 500,
 };
 
 static struct {
     uint64_t conditions, disturbances;
-    uint64_t settled_ms;
+    uint64_t settled_ms, delays_ms;
     struct process *leader; /* NULL: none has committed an entry of its term */
     uint64_t term, term_ms, led_ms;
     uint32_t election_count;
@@ -90,6 +95,7 @@ void liveness_update(void)
     uint64_t delays_ms, conditions = liveness_digest_conditions(&delays_ms);
     if (conditions != cluster.conditions) {
         cluster.conditions = conditions;
+        cluster.delays_ms = delays_ms;
         cluster.settled_ms =
             world.now_ms + SETTLE_MS + SETTLE_DELAYS * delays_ms;
     }
@@ -119,6 +125,17 @@ uint64_t liveness_serving_ms(const struct process *p)
     return m && !m->is_learner && progress_has_majority(leader->host, 0)
                ? MAX(cluster.settled_ms, known_ms)
                : UINT64_MAX;
+}
+
+void liveness_check_deadline(const struct stream *s, uint64_t sent_ms)
+{
+    uint64_t took_ms = world.now_ms - sent_ms;
+    if (took_ms > DEADLINE_MS && strcmp(app->user, "light") == 0 &&
+        sent_ms >= liveness_serving_ms(s->process) &&
+        cluster.delays_ms <= DEADLINE_DELAYS_MS) {
+        life_fail("%s: %s on %s has taken %" PRIu64 " ms", app->name, s->path,
+                  s->process->host->name, took_ms);
+    }
 }
 
 static bool liveness_has_majority(void)

@@ -106,6 +106,7 @@ static void sessions_renew(void *state)
             client_give_up(st, st->opened_ms, NULL);
             return;
         }
+        liveness_check_deadline(st, sent_ms);
         REQUIRE(r->id == s->lease);
         if (r->ttl <= 0) {
             bool was_served =
