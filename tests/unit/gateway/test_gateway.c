@@ -248,14 +248,6 @@ static void large_bodies_are_converted_in_turns(void **state)
     free(body);
 }
 
-static void send_as(struct answer *a, const char *token, const char *body)
-{
-    const char *const headers[] = {"Authorization", token, NULL};
-    begin(a, "POST", "/v3/kv/range", headers);
-    gateway_body(a->call, slice_str(body));
-    gateway_body_end(a->call);
-}
-
 static void a_request_belongs_to_the_user_of_its_basic_login(void **state)
 {
     static const char *const basic[] = {"Authorization", "Basic YTpi", NULL};

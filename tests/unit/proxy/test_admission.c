@@ -9,6 +9,7 @@ struct grpc_call {
     const char *address, *token;
     void *meter;
     bool is_held;
+    struct grpc_charge charge;
 };
 
 static struct proxy proxy;
@@ -50,6 +51,10 @@ struct grpc_call *grpc_call_ref(struct grpc_call *c)
 }
 void grpc_call_unref(struct grpc_call *c)
 {
+}
+struct grpc_charge *grpc_call_charge(struct grpc_call *c)
+{
+    return &c->charge;
 }
 void grpc_call_hold(struct grpc_call *c)
 {
