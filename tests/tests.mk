@@ -14,7 +14,7 @@ weather: | packages-weather
 bench soak instructions system-calls: | packages-bench
 
 # The minimal node, and the default one without each feature in turn: features/without-audit ...
-$(BUILD)/features/%: $(BUILD)/rel/node/server/main.o $(call node_parts,rel,%)
+$(BUILD)/features/%: $(BUILD)/rel/node/server/main.o $(BUILD)/rel/gen/features/%.o $(filter %.a,$(call node_parts,rel,all))
 	$(call link,rel,-s $(NODE_LIBS))
 MINIMAL := $(BUILD)/features/none
 FEATURE_PROGRAMS := $(MINIMAL) $(ALL_FEATURES:%=$(BUILD)/features/without-%)
