@@ -36,7 +36,7 @@ SYSTEM := $(or $(filter-out 0,$(SYSTEM_LIBS)),$(wildcard $(SYSTEM_MK)))
 UP = BUILD=$(BUILD) SYSTEM_LIBS=$(if $(SYSTEM),1) COFRE_FEATURES='$(FEATURES)' deploy/up.sh
 # `all`, unless `make up` builds in Docker.
 UP_GOAL := $(if $(filter up,$(MAKECMDGOALS)),$(shell $(UP) goal))
-NO_BUILD_GOALS := help layers parts clean up down clean-data uninstall
+NO_BUILD_GOALS := help layers parts affected-tests clean up down clean-data uninstall
 ifneq ($(SYSTEM),)
 ifneq ($(wildcard $(BUILD)/deps/.stamp),)
 $(error $(BUILD) contains a static build: add BUILD=build/system, or delete that directory)

@@ -287,23 +287,16 @@ sums() {
 # Files for which choose_suites knows the suites that test them.
 OWN_TESTS='^(node/|client/|docs/|tests/(unit|fuzz|sim|life|conformance)/|tests/e2e/.*\.bats$)|\.md$'
 
-# Sets `suites`, and the variables that restrict them, by the files that have changed. Of
-# the unit tests only those of changed modules run, not those of modules that use them.
+# Sets `suites`, and the variables that restrict them, by the files that have changed.
 choose_suites() {
-    local module
     LC_ALL=C comm -3 "$BUILD/passed/files" "$work/sums" | sed 's/^\t//' |
         cut -c67- | sort -u >"$work/changed"
     # After a change of any other file, such as the Makefile, all suites run.
     ! grep -qvE "$OWN_TESTS" "$work/changed" || return 0
     changed() { grep -qE "^($1)" "$work/changed"; }
-    export UNIT='' SIM_RUNS=100
-    # Each folder of a path may be the name of a module: node/LAYER/MODULE/FILE.
-    for module in $(sed -nE 's,^client/lib/.*,client,p
-        s,^client/([^/]+)/.*,\1,p
-        s,^(node|tests/unit)/(.*)/[^/]*$,\2,p' "$work/changed" | tr / '\n' |
-        sort -u); do
-        [[ ! -d tests/unit/$module ]] || UNIT+=" $module"
-    done
+    tests/lib/affected.sh <"$work/changed" >"$work/affected" || exit 1
+    UNIT=$(sed -n 's/^unit //p' "$work/affected" | xargs)
+    export UNIT SIM_RUNS=100
     suites=(lint)
     [[ -z $UNIT ]] || suites+=(unit)
     if changed tests/fuzz/; then suites+=(parsers); else export TARGETS=; fi
@@ -313,14 +306,14 @@ choose_suites() {
         suites+=(e2e)
         e2e_files=(tests/e2e/api/basic.bats tests/e2e/cluster/failover.bats)
     fi
-    mapfile -t changed_files < <(grep -x 'tests/e2e/.*\.bats' "$work/changed")
+    mapfile -t changed_files < <(sed -n 's/^e2e //p' "$work/affected")
     [[ ${#changed_files[@]} == 0 ]] || suites+=(e2e-changed)
 }
 
 # ---- main program
 
 kind=${1:-}
-e2e_files=()
+e2e_files=() changed_files=()
 deploy/deps.sh || exit 1
 # Each background job gets its own process group, which finish() ends as a whole. The
 # packages for tests are installed while the programs are compiled.
@@ -332,7 +325,7 @@ test)
     sums >"$work/sums"
     [[ -z ${CHANGED:-} || ! -s $BUILD/passed/files ]] || choose_suites
     deploy/deps.sh test >"$work/deps" 2>&1 &
-    make -s test-programs || exit 1
+    make -s test-programs ${changed_files[0]:+e2e-programs} || exit 1
     wait || cat "$work/deps"
     chosen() { # NAME...: prints those that are in `suites`
         printf '%s\n' "$@" | grep -xFf <(printf '%s\n' "${suites[@]}")

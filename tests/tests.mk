@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers parts unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -181,10 +181,20 @@ test-sim: SUITES := sim life sim-bugs model
 test-e2e: SUITES := conformance e2e
 test-unit test-sim test-e2e:
 	@$(foreach s,$(SUITES),$(MAKE) --no-print-directory $(s) &&) true
+# The end-to-end tests of a feature: its directory, and the files in E2E_NAME.
+E2E_search := console/pages
+E2E_sharing := users/tenants
+e2e_of = $(wildcard tests/e2e/$(1)/*.bats) $(E2E_$(1):%=tests/e2e/%.bats)
+# For tests/lib/affected.sh: the tests to run after a change to the modules in OF.
+if_changed = $(if $(filter $(OF),$(1)),$(2))
+AFFECTED_UNITS = $(foreach m,$(UNIT_MODULES),$(call if_changed,base $(call closure,$(m) $(UNIT_USES_$(m))),$(m)))
+AFFECTED_E2E = $(foreach f,$(ALL_FEATURES),$(call if_changed,$(f) $(NEEDS_$(f)) $(SHARES_$(f)),$(call e2e_of,$(f))))
+affected-tests:
+	@$(AFFECTED_UNITS:%=echo unit %;) $(AFFECTED_E2E:%=echo e2e %;) true
 # The tests of one feature, such as make test-audit.
 $(ALL_FEATURES:%=test-%): test-%: e2e-programs
 	@$(if $(filter $* $(SHARES_$*),$(UNIT_MODULES)),$(MAKE) --no-print-directory unit-$*)
-	@$(if $(wildcard tests/e2e/$*),BUILD=$(BUILD) tests/e2e.sh tests/e2e/$*/*.bats)
+	@$(if $(strip $(call e2e_of,$*)),BUILD=$(BUILD) tests/e2e.sh $(call e2e_of,$*))
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
