@@ -9,6 +9,7 @@ WRITER_FILES=/tmp # in its pod
 page() { # HEADING [SED-SCRIPT]
     sed -n "/^## $1\$/,/^## /s/^    //p" "$ROOT/docs/guides/kubernetes.md" |
         sed -E "s/\.default/.$NS/g; s/kubectl /kube /g; s/rollout status/& --timeout=600s/
+            s/ --set image.registry=[^ ]*//
             s,^helm (\w+ cofre) helm/cofre,chart \1,; s,^helm,\"\$HELM\" -n $NS,; ${2:-}" >commands
     [ -s commands ]
     # shellcheck disable=SC1091

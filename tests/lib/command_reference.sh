@@ -18,7 +18,11 @@ cat <<'TEXT'
 # Commands
 This table is generated from `cofrectl --help`. For the flags of a command, run `cofrectl COMMAND --help`, or read `man cofrectl`.
 
+Only etcd servers support `downgrade enable` and `downgrade validate`. To downgrade cofre, see [the upgrade guide](../../docs/guides/upgrading.md).
+
 | Command | Purpose |
 |---|---|
 TEXT
 rows
+# The main help page omits this group.
+rows host
