@@ -118,7 +118,7 @@ memory_pressure_of(const struct memory_budget *b, int64_t responses)
     int64_t margin =
         (is_over_budget ? 2 * b->share : responses) + memory_requested(b);
     int64_t available = memory_measure(b, margin);
-    if (available < 0) {
+    if (available < 0 || (responses > memory_half(b) && memory_is_strict(b))) {
         return PRESSURE_HARD;
     }
     return available < margin || (is_over_budget && memory_is_strict(b))

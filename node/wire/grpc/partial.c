@@ -22,21 +22,22 @@ static bool grpc_partial_allows_large(const struct grpc_server *s)
                          is_in_budget);
 }
 
-/* Whether small requests fit into one or both halves of their reserve.
+/* Whether small requests fit into this many quarters of their reserve.
  * Rejecting them cannot make up for pinned requests. */
 static bool grpc_partial_allows_small(const struct grpc_server *s,
-                                      size_t halves)
+                                      size_t quarters)
 {
-    size_t reserve = s->partial_bytes_max / ADMIT_RESERVE_DIVISOR / 2 * halves;
+    size_t reserve =
+        s->partial_bytes_max / ADMIT_RESERVE_DIVISOR / 4 * quarters;
     return memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
-                         (s->partial_bytes - s->pinned_bytes) / (2 * halves),
+                         (s->partial_bytes - s->pinned_bytes) / quarters,
                          s->partial_bytes <= s->partial_bytes_max + reserve);
 }
 
 /* Evictions begin before new requests are rejected. */
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
 {
-    return !grpc_partial_allows_small(s, 1);
+    return !grpc_partial_allows_small(s, 2);
 }
 
 static bool grpc_partial_exceeds_grant(const struct grpc_server *s)
@@ -73,8 +74,10 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES) {
         return grpc_partial_allows_large(s);
     }
+    /* The last quarter is for ordinary requests, until an eviction has run. */
     return s->partial_bytes <= s->partial_bytes_max ||
-           grpc_partial_allows_small(s, 2);
+           grpc_partial_allows_small(
+               s, bytes <= ADMIT_SMALL_BYTES || more <= 0 ? 4 : 3);
 }
 
 /* The next request to reject; NULL: none. `has_waited`: another request has

@@ -182,8 +182,8 @@ void tls_reason(int result, struct buf *why)
         tls_reason_append_alert(reason - SSL_AD_REASON_OFFSET, why);
     } else if (reason == SSL_R_HTTP_REQUEST ||
                reason == SSL_R_WRONG_VERSION_NUMBER) {
-        buf_append_str(why, "the remote side does not speak TLS (try http:// "
-                            "instead of https://)");
+        buf_append_str(why, "the remote side does not speak TLS (one side uses "
+                            "http:// and the other https://)");
     } else if (reason == SSL_R_NO_APPLICATION_PROTOCOL) {
         tls_reason_append_alert(SSL_AD_NO_APPLICATION_PROTOCOL, why);
     } else {

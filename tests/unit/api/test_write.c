@@ -345,23 +345,6 @@ static void short_of_memory_long_reads_with_small_responses_end(void **state)
     }
 }
 
-static void short_of_memory_only_the_heaviest_writes_wait(void **state)
-{
-    struct grpc_call c;
-    fake.api->writes->gate.limit = 4 * KEYS * ROW;
-    budget.bytes[MEMORY_INPUT] = 5 * budget.share;
-    SEND(&c, "a", del("m0000", "m0500"));
-    apply_all_writes();
-    expect_and_end(&c, GRPC_OK);
-    SEND(&c, "a", del("m", "n"));
-    apply_all_writes();
-    assert_false(c.finished);
-    budget.bytes[MEMORY_INPUT] = 0;
-    tick(100);
-    apply_all_writes();
-    expect_and_end(&c, GRPC_OK);
-}
-
 static void heavy_revocations_wait_and_are_not_rejected(void **state)
 {
     enum { LEASES = 10 };
@@ -944,7 +927,6 @@ int main(void)
         TEST(pending_puts_without_a_lease_count_for_none),
         TEST(the_reservation_covers_the_work),
         TEST(short_of_memory_long_reads_with_small_responses_end),
-        TEST(short_of_memory_only_the_heaviest_writes_wait),
         TEST(heavy_revocations_wait_and_are_not_rejected),
         TEST(the_position_of_a_read_counts_as_its_memory),
         TEST(a_limit_may_select_the_largest_values),

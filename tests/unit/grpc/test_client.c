@@ -492,16 +492,12 @@ static void copies_do_not_wait_while_no_connection_would_be_closed(void **state)
 }
 
 enum { STREAMS = 64 };
-static struct grpc_call *sharing_calls[STREAMS];
 
 /* The last call belongs to a tenant of its own. */
 static void send_shared_as_tenant(struct grpc_call *c, struct slice m)
 {
-    static char tenants[2];
     int index = fixture->messages++;
-    sharing_calls[index] = c;
-    grpc_call_charge(c)->account = &tenants[index == STREAMS - 1];
-    grpc_call_charge(c)->bytes = 1 << 20;
+    grpc_call_charge(c)->owner = index == STREAMS - 1;
     grpc_send_bytes(c, slice_of("1", 1), shared_answer);
 }
 
@@ -521,9 +517,6 @@ static void tenants_take_turns_copying_the_messages_of_streams(void **state)
     }
     WAIT_FOR(f, answers[STREAMS - 1].messages);
     assert_int_equal(answers[STREAMS - 2].messages, 0);
-    for (int i = 0; i < STREAMS; i++) {
-        grpc_call_charge(sharing_calls[i])->account = NULL;
-    }
     grpc_channel_free(ch);
     for (int i = 0; i < STREAMS; i++) {
         buf_release(&answers[i].got);

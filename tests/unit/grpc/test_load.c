@@ -444,7 +444,7 @@ static void short_of_memory_stale_large_requests_are_evicted(void **state)
         loop_now_ms(s->loop) - 10000;
     grpc_partial_evict(s);
     assert_int_equal(u.bytes[MEMORY_INPUT], COUNT * SIZE + 1000);
-    memory_count(&u, MEMORY_CONNECTIONS, 4 * u.share);
+    memory_count(&u, MEMORY_CONNECTIONS, 17 * u.share / 4);
     grpc_partial_evict(s);
     assert_true(large[0].bytes);
     memory_note_wait(&u);

@@ -113,8 +113,8 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     catch_up();
     assert_int_equal(stats_now().events_total, 2);
 
-    /* At the ceiling they wait, and the passes end. */
-    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share;
+    /* Under hard pressure they wait, and the passes end. */
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share + 1;
     put("a", value);
     catch_up();
     assert_false(catch_up());
