@@ -362,22 +362,6 @@ static void api_auth_compared(struct password_job *s)
     }
 }
 
-/* Logins are charged to their address, which other tenants may share. */
-static bool api_auth_has_many_logins(const struct api *a, uint64_t owner)
-{
-    enum { WAITING_MAX = 1000 };
-    const struct list *waits =
-        fair_queue_of(&a->scheduler->queues[QUEUE_HASHER], owner);
-    int count = 0;
-    for (const struct list *it = waits ? waits->next : NULL; it != waits;
-         it = it->next) {
-        if (++count == WAITING_MAX) {
-            return limits_exist(a->limits);
-        }
-    }
-    return false;
-}
-
 /* No password contains a zero byte; as a C string it would be compared only up
  * to there. */
 static void api_auth_compare(struct api_call *c)
@@ -395,12 +379,7 @@ static void api_auth_compare(struct api_call *c)
                                (const char *)hash.data);
     l->job.done = api_auth_compared;
     /* Logins take turns by user, since many users may share an address. */
-    uint64_t owner = table_hash(l->job.name);
-    if (api_auth_has_many_logins(c->api, owner)) {
-        api_fail(c->call, API_TOO_MANY_REQUESTS);
-    } else {
-        api_auth_start(&l->job, owner);
-    }
+    api_auth_start(&l->job, table_hash(l->job.name));
 }
 
 void api_auth_authenticate(struct grpc_call *call, struct slice message)

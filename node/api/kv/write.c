@@ -178,23 +178,6 @@ static int api_write_explain_limit(struct api *a)
     return API_OVER_LIMIT;
 }
 
-/* Keys that are put through another member are not weighed, and each adds its
- * work once for every range that has it. So among tenants, ranges may overlap
- * only as often as they can in a Txn that is not nested. */
-static int api_write_check_depth(struct api *a, uint32_t depth)
-{
-    uint64_t limit = 3 * (uint64_t)a->config.txn_ops_max;
-    if (depth <= limit || a->config.members->count == 1 ||
-        !limits_exist(a->limits)) {
-        return 0;
-    }
-    buf_printf(api_tenant_refusal(a, API_LIMIT_WORK),
-               "more than %" PRIu64 " ranges of the transaction overlap (three "
-               "times --max-txn-ops); split the transaction",
-               limit);
-    return API_OVER_LIMIT;
-}
-
 static enum write_verdict api_write_ask_gate(struct api_queued_write *q)
 {
     struct api *a = q->call->api;
@@ -243,8 +226,7 @@ static enum write_progress api_write_step(struct api_queued_write *q)
         q->unseen = t->writes.added;
         q->largest = t->writes.largest;
     }
-    int err = api_write_check_depth(a, g->depth);
-    err = err ? err : apply_weigh_step(*a->mvcc, g);
+    int err = apply_weigh_step(*a->mvcc, g);
     uint64_t own = api_write_own_work(q);
     if (err || own > limit) {
         return api_write_reject(q, err ? err : api_write_explain_limit(a));

@@ -174,7 +174,6 @@ void grpc_server_get_stats(const struct grpc_server *s,
 struct grpc_partial {
     size_t bytes;
     struct list link;
-    uint64_t since_ms;
     void (*evict)(struct grpc_partial *p);
 };
 /* Sets the bytes of the request. False: the limit is exceeded, and the request

@@ -219,10 +219,8 @@ struct grpc_server {
     uint32_t call_count; /* calls in use */
     size_t partial_bytes;
     size_t partial_bytes_max;
-    size_t pinned_bytes;   /* partial bytes that cannot be evicted */
-    uint32_t waits_before; /* memory_budget.waits at the last check */
-    bool checks_stale;     /* `eviction_timer` runs, to find stale requests */
-    struct list partials;  /* those that can be evicted, oldest first */
+    size_t pinned_bytes;  /* partial bytes that cannot be evicted */
+    struct list partials; /* those that can be evicted, oldest first */
     struct timer *eviction_timer;
     struct grpc_uploads uploads;
     /* The work of gzip in the pass that began at this time. */

@@ -1,9 +1,7 @@
 /*
  * Limits the memory of requests that are still arriving. Small ones have a
  * reserve, so that a flood of large ones does not stop them. Their senders are
- * not known yet, so when the reserve runs low too, the oldest are rejected. So
- * are large ones that take long while the node is short of memory.
- */
+ * not known yet, so when the reserve runs low too, the oldest are rejected.  */
 #include "base/admission/memory.h"
 #include "grpc/internal.h"
 
@@ -40,11 +38,6 @@ static bool grpc_partial_is_crowded(const struct grpc_server *s)
     return !grpc_partial_allows_small(s, 2);
 }
 
-static bool grpc_partial_exceeds_grant(const struct grpc_server *s)
-{
-    return s->partial_bytes > s->partial_bytes_max / ADMIT_SHARE_DIVISOR;
-}
-
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                                size_t bytes,
                                void (*evict)(struct grpc_partial *p))
@@ -52,7 +45,6 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     evict = bytes ? evict : NULL;
     if (evict && !p->evict) {
         list_append(&s->partials, &p->link);
-        p->since_ms = loop_now_ms(s->loop);
     } else if (!evict && p->evict) {
         list_remove(&p->link);
     }
@@ -64,12 +56,6 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     p->evict = evict;
     if (evict && grpc_partial_is_crowded(s) && !s->is_freed) {
         timer_start(s->eviction_timer, 0, 0);
-    } else if (evict && grpc_partial_exceeds_grant(s) && !s->checks_stale &&
-               !s->is_freed) {
-        s->checks_stale = true;
-        s->waits_before =
-            s->config.budget ? atomic_load(&s->config.budget->waits) : 0;
-        timer_start(s->eviction_timer, 2 * ADMIT_CHECK_MS, 0);
     }
     if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES) {
         return grpc_partial_allows_large(s);
@@ -80,66 +66,26 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
                s, bytes <= ADMIT_SMALL_BYTES || more <= 0 ? 4 : 3);
 }
 
-/* The next request to reject; NULL: none. `has_waited`: another request has
- * waited for memory since the last check. */
-static struct grpc_partial *grpc_partial_find_victim(struct grpc_server *s,
-                                                     bool has_waited)
-{
-    const struct memory_budget *u = s->config.budget;
-    bool is_crowded = grpc_partial_is_crowded(s);
-    bool is_short =
-        u && grpc_partial_exceeds_grant(s) && has_waited &&
-        memory_available(u) < memory_margin(u, MEMORY_LASTING, true);
-    list_each(it, next, &s->partials)
-    {
-        struct grpc_partial *p = container_of(it, struct grpc_partial, link);
-        bool is_stale = is_short && loop_now_ms(s->loop) - p->since_ms >=
-                                        2 * ADMIT_STALL_MS;
-        if (!is_crowded && !is_stale) {
-            break;
-        }
-        if (is_crowded || p->bytes > GRPC_PARTIAL_SMALL_BYTES) {
-            return p;
-        }
-    }
-    return NULL;
-}
-
-static void grpc_partial_reject(struct grpc_server *s, struct grpc_partial *p)
-{
-    void (*evict)(struct grpc_partial *) = p->evict;
-    grpc_server_count_partial(s, p, 0, NULL);
-    evict(p);
-}
-
 void grpc_server_make_room(struct grpc_server *s,
                            const struct grpc_partial *kept)
 {
     while (grpc_partial_is_crowded(s)) {
         struct list *oldest = s->partials.next;
-        oldest = oldest == &kept->link ? oldest->next : oldest;
+        oldest = kept && oldest == &kept->link ? oldest->next : oldest;
         if (oldest == &s->partials) {
             break;
         }
-        grpc_partial_reject(s, container_of(oldest, struct grpc_partial, link));
+        struct grpc_partial *p =
+            container_of(oldest, struct grpc_partial, link);
+        void (*evict)(struct grpc_partial *) = p->evict;
+        grpc_server_count_partial(s, p, 0, NULL);
+        evict(p);
     }
 }
 
 void grpc_partial_evict(void *server)
 {
-    struct grpc_server *s = server;
-    uint32_t waits =
-        s->config.budget ? atomic_load(&s->config.budget->waits) : 0;
-    bool has_waited = waits != s->waits_before;
-    s->waits_before = waits;
-    for (struct grpc_partial *p;
-         (p = grpc_partial_find_victim(s, has_waited));) {
-        grpc_partial_reject(s, p);
-    }
-    s->checks_stale = grpc_partial_exceeds_grant(s);
-    if (s->checks_stale) {
-        timer_start(s->eviction_timer, 2 * ADMIT_CHECK_MS, 0);
-    }
+    grpc_server_make_room(server, NULL);
 }
 
 static void grpc_call_evict(struct grpc_partial *p)

@@ -426,38 +426,17 @@ static void old_unfinished_messages_give_up_the_reserve(void **state)
     expect_echo(&x, value, SIZE);
 }
 
-static void short_of_memory_stale_large_requests_are_evicted(void **state)
+static void
+one_large_request_may_arrive_however_full_the_memory_is(void **state)
 {
-    enum { SIZE = 1 << 20, COUNT = 4 };
+    enum { SIZE = 1 << 20 };
     struct fixture *f = *state;
     struct grpc_server *s = f->server;
     struct memory_budget *before = s->config.budget, u = {.share = 8 * SIZE};
-    struct grpc_partial small = {0}, large[COUNT] = {0};
+    struct grpc_partial large[2] = {0};
     s->config.budget = &u;
     s->partial_bytes_max = 8 * SIZE;
-    grpc_server_count_partial(s, &small, 1000, evict_nothing);
-    for (int i = 0; i < COUNT; i++) {
-        assert_true(
-            grpc_server_count_partial(s, &large[i], SIZE, evict_nothing));
-    }
-    small.since_ms = large[0].since_ms = large[1].since_ms =
-        loop_now_ms(s->loop) - 10000;
-    grpc_partial_evict(s);
-    assert_int_equal(u.bytes[MEMORY_INPUT], COUNT * SIZE + 1000);
-    memory_count(&u, MEMORY_CONNECTIONS, 17 * u.share / 4);
-    grpc_partial_evict(s);
-    assert_true(large[0].bytes);
-    memory_note_wait(&u);
-    grpc_partial_evict(s);
-    assert_true(small.bytes && !large[0].bytes && !large[1].bytes &&
-                large[2].bytes);
-    grpc_server_count_partial(s, &small, 0, NULL);
-    for (int i = 0; i < COUNT; i++) {
-        grpc_server_count_partial(s, &large[i], 0, NULL);
-    }
-
-    /* However full the memory is, one large request may arrive. */
-    memory_count(&u, MEMORY_CONNECTIONS, 3 * u.share);
+    memory_count(&u, MEMORY_CONNECTIONS, 5 * u.share);
     assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
     assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
     grpc_server_count_partial(s, &large[0], 0, NULL);
@@ -748,7 +727,7 @@ int main(void)
     /* Takes long, and does not depend on I/O threads. */
     const struct CMUnitTest memory[] = {
         TEST(partial_messages_are_bounded),
-        TEST(short_of_memory_stale_large_requests_are_evicted),
+        TEST(one_large_request_may_arrive_however_full_the_memory_is),
         TEST(tiny_requests_have_room_until_the_eviction_runs),
         TEST(waiting_bodies_leave_the_reserve_when_memory_fills),
         TEST(slow_resumed_messages_are_delivered_over_several_passes),
