@@ -1,7 +1,6 @@
 /* The table of methods, and start and stop of the services. */
 #include "api.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "internal.h"

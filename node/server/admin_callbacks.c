@@ -1,6 +1,5 @@
 /* The callbacks of `admin`: health, metrics and status for HTTP clients. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/err.h"
 #include "base/machine.h"

@@ -4,11 +4,6 @@
  */
 #include "internal.h"
 
-struct api_tenant *api_charged_tenant(struct grpc_call *call)
-{
-    return grpc_call_charge(call)->account;
-}
-
 /* Other threads share the account, so a few small calls do not update it. */
 static inline void api_charge_tenant(const struct api *a, struct api_tenant *t,
                                      uint64_t bytes)

@@ -34,8 +34,7 @@ struct api_tenant {
 };
 
 struct api_tenants {
-    struct table
-        by_name; /* A tenant's hash is its owner in queues and accounts. */
+    struct table by_name; /* The hash is the owner in queues and accounts. */
     struct list all;
     uint64_t limits_revision; /* at the last check for shares */
     bool has_warned_of_shares;
@@ -113,8 +112,8 @@ bool api_allowance_take(struct grpc_call *call, uint64_t bytes);
  * varies. It takes more than half of the allowance, so a tenant has one at a
  * time. */
 bool api_allowance_take_half(struct grpc_call *call, uint64_t bytes);
-/* Gives back the room of a call that got no more, and tells what it has to wait
- * for: the tenant's own responses, or the end of the shortage. */
+/* Returns the allowance of a call that got no more, and tells what it has to
+ * wait for: the tenant's own responses, or the end of the shortage. */
 enum queue_kind api_allowance_give_back(struct grpc_call *call);
 /* Whether half of the tenant's allowance is free. */
 bool api_allowance_has_half(const struct api *a, const struct api_tenant *t);
@@ -123,7 +122,10 @@ void api_allowance_release(struct api *a, const struct grpc_charge *charge);
 /* ---- charge.c ---- */
 /* Charges a tenant for a new call until it is released. API_OVER_LIMIT. */
 int api_charge_begin(struct grpc_call *call, struct api_tenant *t);
-struct api_tenant *api_charged_tenant(struct grpc_call *call);
+static inline struct api_tenant *api_charged_tenant(struct grpc_call *call)
+{
+    return grpc_call_charge(call)->account;
+}
 
 /* ---- flush_lag.c ---- */
 /* `lags`: the unflushed changes of this member have reached their limit. */

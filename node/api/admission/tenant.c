@@ -1,5 +1,4 @@
 /* The tenants that this member serves, their limits, and their connections. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -50,10 +49,10 @@ static int64_t api_tenant_default(const struct api *a, int64_t count,
 struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
                                        bool is_user)
 {
-    const struct auth_caller who = {.user = name};
+    const struct auth_caller caller = {.user = name};
     const struct limit_user *u = limits_of_user(a->limits, name);
     struct limit_numbers n = u ? u->numbers : (struct limit_numbers){0};
-    if (is_user && auth_check_admin(a->auth, &who) == 0) {
+    if (is_user && auth_check_admin(a->auth, &caller) == 0) {
         return (struct limit_numbers){0};
     }
     if (is_user) {
@@ -108,9 +107,9 @@ struct api_tenant *api_tenant_get(struct api *a, struct slice name,
 struct api_tenant *api_tenant_of_caller(struct api *a,
                                         const struct grpc_call *call)
 {
-    struct auth_caller who;
-    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
-    return api_tenant_get(a, is_user ? who.user : grpc_call_address(call),
+    struct auth_caller caller;
+    bool is_user = api_get_caller(a, call, &caller) == 0 && caller.user.size;
+    return api_tenant_get(a, is_user ? caller.user : grpc_call_address(call),
                           is_user);
 }
 

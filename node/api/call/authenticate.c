@@ -27,7 +27,7 @@ int api_admit(struct api *a, const struct grpc_call *call)
 {
     const struct auth *auth = apply_auth(a->config.apply);
     const struct api_rpc *rpc = api_rpc_of(a, call);
-    struct auth_caller who;
+    struct auth_caller caller;
     if (a->calls->requires_auth && !auth_is_on(auth)) {
         return ERR_AGAIN;
     }
@@ -43,10 +43,10 @@ int api_admit(struct api *a, const struct grpc_call *call)
     if (rpc->needs == RPC_NEEDS_KEYS || rpc->needs == RPC_NEEDS_ENTRY) {
         return api_wait_for_token(a, call);
     }
-    int err = api_get_caller(a, call, &who);
+    int err = api_get_caller(a, call, &caller);
     return err                             ? err
-           : rpc->needs == RPC_NEEDS_ADMIN ? auth_check_admin(auth, &who)
-                                           : auth_check_known(auth, &who);
+           : rpc->needs == RPC_NEEDS_ADMIN ? auth_check_admin(auth, &caller)
+                                           : auth_check_known(auth, &caller);
 }
 
 void api_refuse(struct api *a, struct grpc_call *call, int err)

@@ -1,7 +1,6 @@
 /* The life of a unary call that waits for an entry, a read index or a
  * condition. */
 #include <assert.h>
-#include <stdlib.h>
 
 #include "internal.h"
 #include "proto/proto.h"

@@ -156,11 +156,11 @@ static void api_explain_call(struct api *a, const struct grpc_call *call,
 {
     const struct api_call *c = api_call_of(call);
     const struct api_meter *m = grpc_call_meter(call);
-    struct auth_caller who;
-    bool is_user = api_get_caller(a, call, &who) == 0 && who.user.size;
+    struct auth_caller caller;
+    bool is_user = api_get_caller(a, call, &caller) == 0 && caller.user.size;
     struct api_slow *s = ret_slow;
     *s = (struct api_slow){
-        .client = is_user ? who.user : grpc_call_address(call),
+        .client = is_user ? caller.user : grpc_call_address(call),
         .key =
             m ? m->keys.key : api_request_keys(call, api_request_of(call)).key,
         .kind = api_rpc_index(call),

@@ -147,7 +147,7 @@ void api_propose_detached(struct api *a, const struct grpc_call *call,
 void api_propose_detached_stop(struct api *a);
 void api_call_detach(struct api_call *c);
 /* api_propose() for a caller that is already known. */
-void api_propose_as(struct api_call *c, const struct auth_caller *who,
+void api_propose_as(struct api_call *c, const struct auth_caller *caller,
                     uint32_t field, struct slice message,
                     void (*proceed)(struct api_call *c));
 
@@ -162,7 +162,7 @@ int api_stream_authorize(struct api_stream *s, struct slice key,
 void api_reserved_tick(struct api *a);
 /* ERR_DENIED: a request that is to become this entry changes keys that only
  * root may change. */
-int api_check_reserved(struct api *a, const struct auth_caller *who,
+int api_check_reserved(struct api *a, const struct auth_caller *caller,
                        uint32_t field, struct slice message);
 
 #endif

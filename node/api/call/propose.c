@@ -22,8 +22,8 @@ struct detached_proposal {
     /* Only for entries caused by a client's call: */
     struct apply_out out;
     struct api_entry entry;
-    const char *name;        /* the RPC's name */
-    struct api_identity who; /* in `names` */
+    const char *name;           /* the RPC's name */
+    struct api_identity caller; /* in `names` */
     uint8_t *names;
     struct api_reserved reserved;
     bool is_own; /* proposed by this member, not by the client */
@@ -45,7 +45,7 @@ static void detached_done(struct replica_proposal *p, int err)
         container_of(p, struct detached_proposal, proposal);
     if (err == 0 && p->out) {
         struct api_change change = {.name = o->name,
-                                    .who = o->who,
+                                    .who = o->caller,
                                     .out = &o->out,
                                     .is_own = o->is_own,
                                     .is_detached = true};
@@ -64,12 +64,12 @@ static struct detached_proposal *detached_new(struct api *a,
     apply_out_init(&o->out);
     if (call) {
         o->name = api_rpc_of(a, call)->name;
-        o->who = api_identity_of(call);
-        o->names = mem_alloc(o->who.user.size + o->who.address.size + 1);
-        uint8_t *address = proto_copy(o->names, o->who.user);
-        proto_copy(address, o->who.address);
-        o->who.user.data = o->names;
-        o->who.address.data = address;
+        o->caller = api_identity_of(call);
+        o->names = mem_alloc(o->caller.user.size + o->caller.address.size + 1);
+        uint8_t *address = proto_copy(o->names, o->caller.user);
+        proto_copy(address, o->caller.address);
+        o->caller.user.data = o->names;
+        o->caller.address.data = address;
         o->proposal.out = &o->out;
     }
     list_append(&a->calls->detached, &o->link);
@@ -101,15 +101,15 @@ void api_call_detach(struct api_call *c)
 /* ---- entries ---- */
 static struct bytes *api_encode_entry(uint32_t field, struct slice message,
                                       uint64_t id,
-                                      const struct auth_caller *who)
+                                      const struct auth_caller *caller)
 {
     uint8_t front[2 * VARINT_SIZE_MAX], end[2 * VARINT_SIZE_MAX];
-    struct slice user = who->user;
+    struct slice user = caller->user;
     size_t front_size =
         (size_t)(proto_u64(front, REQUEST_HEADER_ID, id) - front);
-    size_t end_size =
-        (size_t)(proto_u64(end, REQUEST_HEADER_AUTH_REVISION, who->revision) -
-                 end);
+    size_t end_size = (size_t)(proto_u64(end, REQUEST_HEADER_AUTH_REVISION,
+                                         caller->revision) -
+                               end);
     size_t user_size =
         user.size
             ? proto_head_size(REQUEST_HEADER_USERNAME, user.size) + user.size
@@ -133,11 +133,11 @@ static struct bytes *api_encode_entry(uint32_t field, struct slice message,
 /* Builds the entry. API_REQUEST_TOO_LARGE. */
 static int api_call_prepare(struct api *a, struct replica_proposal *p,
                             uint32_t field, struct slice message,
-                            struct auth_caller who)
+                            struct auth_caller caller)
 {
     p->id = a->config.callbacks.next_request_id(a->config.callbacks.ctx);
     p->type = RAFT_ENTRY_NORMAL;
-    struct bytes *data = api_encode_entry(field, message, p->id, &who);
+    struct bytes *data = api_encode_entry(field, message, p->id, &caller);
     if (data->size > a->config.request_bytes_max) {
         bytes_unref(data);
         return API_REQUEST_TOO_LARGE;
@@ -214,25 +214,26 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
                  void (*proceed)(struct api_call *c))
 {
-    struct auth_caller who = {0};
+    struct auth_caller caller = {0};
     /* A login may carry an expired token, which is ignored. */
-    int err =
-        field == ENTRY_AUTHENTICATE ? 0 : api_get_caller(c->api, c->call, &who);
-    if (err == 0 && who.user.size) {
-        err = api_check_reserved(c->api, &who, field, message);
+    int err = field == ENTRY_AUTHENTICATE
+                  ? 0
+                  : api_get_caller(c->api, c->call, &caller);
+    if (err == 0 && caller.user.size) {
+        err = api_check_reserved(c->api, &caller, field, message);
     }
     if (err) {
         api_call_fail(c, err);
     } else {
-        api_propose_as(c, &who, field, message, proceed);
+        api_propose_as(c, &caller, field, message, proceed);
     }
 }
 
-void api_propose_as(struct api_call *c, const struct auth_caller *who,
+void api_propose_as(struct api_call *c, const struct auth_caller *caller,
                     uint32_t field, struct slice message,
                     void (*proceed)(struct api_call *c))
 {
-    int err = api_call_prepare(c->api, &c->proposal, field, message, *who);
+    int err = api_call_prepare(c->api, &c->proposal, field, message, *caller);
     if (err == 0 && c->api->writes->gate.peer_flush_lag &&
         !write_gate_admit_entry(&c->api->writes->gate, c->api->config.budget,
                                 &api_charged_tenant(c->call)->writes.load,

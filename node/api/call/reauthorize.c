@@ -8,9 +8,9 @@
 
 void api_stream_set_user(struct api_stream *s)
 {
-    struct auth_caller who;
-    if (s->user.size == 0 && api_get_caller(s->api, s->call, &who) == 0) {
-        s->user = arena_slice(grpc_call_arena(s->call), who.user);
+    struct auth_caller caller;
+    if (s->user.size == 0 && api_get_caller(s->api, s->call, &caller) == 0) {
+        s->user = arena_slice(grpc_call_arena(s->call), caller.user);
     }
 }
 
@@ -20,8 +20,9 @@ int api_stream_authorize(struct api_stream *s, struct slice key,
                          struct slice end)
 {
     const struct auth *auth = apply_auth(s->api->config.apply);
-    struct auth_caller who = {s->user, s->user.size ? auth_revision(auth) : 0};
-    return auth_check_keys(auth, &who, AUTH_READ, key, end);
+    struct auth_caller caller = {s->user,
+                                 s->user.size ? auth_revision(auth) : 0};
+    return auth_check_keys(auth, &caller, AUTH_READ, key, end);
 }
 
 void api_follow_rights(struct api *a)

@@ -101,13 +101,13 @@ static bool reserved_is_leased(struct api *a, struct slice message)
     return found;
 }
 
-int api_check_reserved(struct api *a, const struct auth_caller *who,
+int api_check_reserved(struct api *a, const struct auth_caller *caller,
                        uint32_t field, struct slice message)
 {
     const struct auth *auth = apply_auth(a->config.apply);
     /* Requests without a user are rejected when they are applied. */
-    if (!auth_is_on(auth) || who->user.size == 0 ||
-        auth_check_admin(auth, who) == 0) {
+    if (!auth_is_on(auth) || caller->user.size == 0 ||
+        auth_check_admin(auth, caller) == 0) {
         return 0;
     }
     bool found = field == ENTRY_PUT ? reserved_is_put(message)

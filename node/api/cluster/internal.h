@@ -5,31 +5,20 @@
 #include "api/call/internal.h"
 
 /* ---- auth.c ---- */
-void api_auth_enable(struct grpc_call *call, struct slice message);
-void api_auth_disable(struct grpc_call *call, struct slice message);
-void api_auth_status(struct grpc_call *call, struct slice message);
-void api_auth_user_get(struct grpc_call *call, struct slice message);
-void api_auth_user_list(struct grpc_call *call, struct slice message);
-void api_auth_user_delete(struct grpc_call *call, struct slice message);
-void api_auth_grant_role(struct grpc_call *call, struct slice message);
-void api_auth_revoke_role(struct grpc_call *call, struct slice message);
-void api_auth_role_get(struct grpc_call *call, struct slice message);
-void api_auth_role_list(struct grpc_call *call, struct slice message);
-void api_auth_role_delete(struct grpc_call *call, struct slice message);
-void api_auth_grant_permission(struct grpc_call *call, struct slice message);
-void api_auth_revoke_permission(struct grpc_call *call, struct slice message);
-void api_auth_authenticate(struct grpc_call *call, struct slice message);
-void api_auth_user_add(struct grpc_call *call, struct slice message);
-void api_auth_change_password(struct grpc_call *call, struct slice message);
-void api_auth_role_add(struct grpc_call *call, struct slice message);
+api_method api_auth_enable, api_auth_disable, api_auth_status,
+    api_auth_user_get, api_auth_user_list, api_auth_user_delete,
+    api_auth_grant_role, api_auth_revoke_role, api_auth_role_get,
+    api_auth_role_list, api_auth_role_delete, api_auth_grant_permission,
+    api_auth_revoke_permission, api_auth_authenticate, api_auth_user_add,
+    api_auth_change_password, api_auth_role_add;
 
 /* ---- cluster.c ---- */
 /* The members as protobuf messages, in the arena. */
 Pb__Member **api_members(struct api *a, struct arena *arena);
-void api_member_list(struct grpc_call *call, struct slice message);
+api_method api_member_list;
 
 /* ---- downgrade.c ---- */
-void api_downgrade(struct grpc_call *call, struct slice message);
+api_method api_downgrade;
 
 /* ---- member.c ---- */
 /* member_change_check_strict() if strict_reconfig is set, otherwise 0. */
@@ -39,12 +28,10 @@ void api_propose_change(struct api *a, const struct member_change *change,
                         struct replica_proposal *p);
 /* The id of a member added now: a hash of its URLs and the time. */
 uint64_t api_new_member_id(const struct member *m);
-void api_member_add(struct grpc_call *call, struct slice message);
-void api_member_remove(struct grpc_call *call, struct slice message);
-void api_member_update(struct grpc_call *call, struct slice message);
-void api_member_promote(struct grpc_call *call, struct slice message);
+api_method api_member_add, api_member_remove, api_member_update,
+    api_member_promote;
 
 /* ---- users.c ---- */
-void api_users_list(struct grpc_call *call, struct slice message);
+api_method api_users_list;
 
 #endif

@@ -6,10 +6,10 @@
 static void api_users_respond(struct api_call *c)
 {
     const struct auth *auth = apply_auth(c->api->config.apply);
-    struct auth_caller who;
+    struct auth_caller caller;
     /* The permissions may have changed while the call waited. */
-    int err = api_get_caller(c->api, c->call, &who);
-    err = err ? err : auth_check_admin(auth, &who);
+    int err = api_get_caller(c->api, c->call, &caller);
+    err = err ? err : auth_check_admin(auth, &caller);
     if (err) {
         api_fail(c->call, err);
         return;
@@ -18,7 +18,7 @@ static void api_users_respond(struct api_call *c)
     Pbu__ListResponse r;
     arena_init(&arena);
     authfile_list(&arena, auth, API_RESERVED_PREFIX, &r);
-    r.caller = proto_binary(arena_slice(&arena, who.user));
+    r.caller = proto_binary(arena_slice(&arena, caller.user));
     if (api_call_reserve_response(c, pbu__list_response__get_packed_size(&r),
                                   api_users_respond)) {
         r.header = api_new_header(c->call);

@@ -6,20 +6,16 @@
 #include "api/watch/internal.h"
 
 /* ---- election.c ---- */
-void api_campaign(struct grpc_call *call, struct slice message);
-void api_proclaim(struct grpc_call *call, struct slice message);
-void api_resign(struct grpc_call *call, struct slice message);
-void api_leader(struct grpc_call *call, struct slice message);
+api_method api_campaign, api_proclaim, api_resign, api_leader;
 
 /* ---- lock.c ---- */
-void api_lock(struct grpc_call *call, struct slice message);
-void api_unlock(struct grpc_call *call, struct slice message);
+api_method api_lock, api_unlock;
 
 /* ---- lock_queue.c ---- */
 void api_session_end(struct grpc_call *call);
 
 /* ---- observe.c ---- */
-void api_observe(struct grpc_call *call, struct slice message);
+api_method api_observe;
 void api_observe_end(struct grpc_call *call);
 
 #endif

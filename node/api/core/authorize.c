@@ -4,12 +4,9 @@
  * keys, and changes of alarms need root. Permissions on keys are checked where
  * the keys are accessed: by apply for entries, by the methods for reads.
  */
-#include <stdlib.h>
-
 #include "auth/auth.h"
 #include "base/clock.h"
 #include "base/err.h"
-#include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
 #include "proto/proto.h"
@@ -86,61 +83,62 @@ int api_get_caller(struct api *a, const struct grpc_call *call,
 bool api_is_admin_token(struct api *a, const char *token)
 {
     const struct auth *auth = apply_auth(a->config.apply);
-    struct auth_caller who;
+    struct auth_caller caller;
     return !auth_is_on(auth) || *token == '\0' ||
-           (auth_find_token_user(a, slice_str(token), &who) == 0 &&
-            auth_check_admin(auth, &who) == 0);
+           (auth_find_token_user(a, slice_str(token), &caller) == 0 &&
+            auth_check_admin(auth, &caller) == 0);
 }
 
 struct slice api_user_of_token(struct api *a, const char *token)
 {
-    struct auth_caller who;
+    struct auth_caller caller;
     bool is_user = auth_is_on(apply_auth(a->config.apply)) &&
                    auth_find_token_user(a, api_without_bearer(slice_str(token)),
-                                        &who) == 0;
-    return is_user ? who.user : slice_of(NULL, 0);
+                                        &caller) == 0;
+    return is_user ? caller.user : slice_of(NULL, 0);
 }
 
 struct api_identity api_identity_as(const struct api *a,
                                     const struct grpc_call *call,
                                     struct slice user)
 {
-    struct api_identity who = {.address = grpc_call_address(call)};
+    struct api_identity caller = {.address = grpc_call_address(call)};
     struct slice name = grpc_call_common_name(call);
     if (user.size) {
-        who.user = user;
-        who.proof =
+        caller.user = user;
+        caller.proof =
             api_token(call).data ? API_PROOF_TOKEN : API_PROOF_CERTIFICATE;
     } else if (name.size && !auth_is_on(apply_auth(a->config.apply))) {
-        who.user = name;
-        who.proof = API_PROOF_CERTIFICATE;
+        caller.user = name;
+        caller.proof = API_PROOF_CERTIFICATE;
     }
-    return who;
+    return caller;
 }
 
 struct api_identity api_identity_of(const struct grpc_call *call)
 {
-    struct auth_caller who;
-    bool is_known = api_get_caller(api_of(call), call, &who) == 0;
+    struct auth_caller caller;
+    bool is_known = api_get_caller(api_of(call), call, &caller) == 0;
     return api_identity_as(api_of(call), call,
-                           is_known ? who.user : slice_of(NULL, 0));
+                           is_known ? caller.user : slice_of(NULL, 0));
 }
 
 int api_authorize_keys(struct api *a, const struct grpc_call *call,
                        enum auth_right right, struct slice key,
                        struct slice end)
 {
-    struct auth_caller who;
-    int err = api_get_caller(a, call, &who);
+    struct auth_caller caller;
+    int err = api_get_caller(a, call, &caller);
     return err ? err
-               : auth_check_keys(apply_auth(a->config.apply), &who, right, key,
-                                 end);
+               : auth_check_keys(apply_auth(a->config.apply), &caller, right,
+                                 key, end);
 }
 
-int api_check_auth_revision(const struct api *a, const struct auth_caller *who)
+int api_check_auth_revision(const struct api *a,
+                            const struct auth_caller *caller)
 {
-    return who->revision &&
-                   who->revision != auth_revision(apply_auth(a->config.apply))
+    return caller->revision && caller->revision !=
+                                   auth_revision(apply_auth(a->config.apply))
                ? ERR_OLD_RIGHTS
                : 0;
 }
@@ -149,25 +147,26 @@ int api_authorize_read(struct api *a, const struct grpc_call *call,
                        struct slice key, struct slice end)
 {
     const struct auth *auth = apply_auth(a->config.apply);
-    struct auth_caller who;
-    int err = api_get_caller(a, call, &who);
-    err = err ? err : auth_check_keys(auth, &who, AUTH_READ, key, end);
-    return err ? err : api_check_auth_revision(a, &who);
+    struct auth_caller caller;
+    int err = api_get_caller(a, call, &caller);
+    err = err ? err : auth_check_keys(auth, &caller, AUTH_READ, key, end);
+    return err ? err : api_check_auth_revision(a, &caller);
 }
 
 int api_authorize_admin(struct api *a, const struct grpc_call *call)
 {
-    struct auth_caller who;
-    int err = api_get_caller(a, call, &who);
-    return err ? err : auth_check_admin(apply_auth(a->config.apply), &who);
+    struct auth_caller caller;
+    int err = api_get_caller(a, call, &caller);
+    return err ? err : auth_check_admin(apply_auth(a->config.apply), &caller);
 }
 
 int api_authorize_lease(struct api *a, const struct grpc_call *call,
                         int64_t lease, enum auth_right right)
 {
-    struct auth_caller who;
-    int err = api_get_caller(a, call, &who);
-    return err ? err : apply_check_lease(a->config.apply, &who, lease, right);
+    struct auth_caller caller;
+    int err = api_get_caller(a, call, &caller);
+    return err ? err
+               : apply_check_lease(a->config.apply, &caller, lease, right);
 }
 
 struct auth_caller api_root_caller(const struct api *a)
@@ -190,9 +189,9 @@ uint64_t api_auth_revision(const struct api *a)
 int api_wait_for_token(struct api *a, const struct grpc_call *call)
 {
     struct slice token = api_token(call);
-    struct auth_caller who;
+    struct auth_caller caller;
     return auth_token_is_ahead(a, token) &&
-                   auth_find_token_user(a, token, &who) == ERR_AGAIN
+                   auth_find_token_user(a, token, &caller) == ERR_AGAIN
                ? ERR_AGAIN
                : 0;
 }

@@ -18,6 +18,8 @@ enum {
     API_BODY_ROOM = sizeof(struct bytes),
 };
 
+typedef void api_method(struct grpc_call *call, struct slice message);
+
 /* The results of api_rpc_index() for etcd's RPCs, such as RPC_KV_Put. */
 #define API_RPC_INDEX(service, rpc, ...) RPC_##service##_##rpc,
 enum { RPCS(API_RPC_INDEX) };

@@ -27,11 +27,7 @@ void api_poll_waits(struct api *a)
 {
     struct list now;
     list_init(&now);
-    while (!list_empty(&a->waits)) {
-        struct list *it = a->waits.next;
-        list_remove(it);
-        list_append(&now, it);
-    }
+    list_move_all(&now, &a->waits);
     while (!list_empty(&now)) {
         struct list *it = now.next;
         struct waiter *w = container_of(it, struct waiter, link);

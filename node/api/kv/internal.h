@@ -22,22 +22,20 @@ int api_check_delete(const struct proto_delete *d);
 int api_check_txn(const Pb__TxnRequest *txn, uint32_t ops_max);
 
 /* ---- kv.c ---- */
-void api_kv_put(struct grpc_call *call, struct slice message);
-void api_kv_delete_range(struct grpc_call *call, struct slice message);
-void api_kv_compact(struct grpc_call *call, struct slice message);
+api_method api_kv_put, api_kv_delete_range, api_kv_compact;
 
 /* ---- overlap.c ---- */
 int api_check_overlap(Pb__RequestOp **ops, size_t count);
 
 /* ---- range_stream.c ---- */
-void api_kv_range_stream(struct grpc_call *call, struct slice message);
+api_method api_kv_range_stream;
 void api_kv_range_stream_end(struct grpc_call *call);
 
 /* ---- read.c ---- */
-void api_kv_range(struct grpc_call *call, struct slice message);
+api_method api_kv_range;
 
 /* ---- txn.c ---- */
-void api_kv_txn(struct grpc_call *call, struct slice message);
+api_method api_kv_txn;
 
 /* ---- write.c ---- */
 /* Proposes a write of keys, now or later, or rejects it. A Txn, and a message

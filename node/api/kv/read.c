@@ -345,10 +345,10 @@ static int api_read_authorize(struct read_call *r)
     if (r->txn == NULL) {
         return api_authorize_read(a, r->base.call, r->range.key, r->range.end);
     }
-    struct auth_caller who;
-    int err = api_get_caller(a, r->base.call, &who);
-    err = err ? err : apply_check_txn(a->config.apply, &who, r->txn);
-    return err ? err : api_check_auth_revision(a, &who);
+    struct auth_caller caller;
+    int err = api_get_caller(a, r->base.call, &caller);
+    err = err ? err : apply_check_txn(a->config.apply, &caller, r->txn);
+    return err ? err : api_check_auth_revision(a, &caller);
 }
 
 /* Begins in the shared scratch buffer, since most responses are complete after

@@ -328,17 +328,17 @@ bool api_write_run(struct waiter *job)
 static bool api_write_is_denied(struct api_call *c, const struct apply_write *w)
 {
     struct api *a = c->api;
-    struct auth_caller who;
+    struct auth_caller caller;
     if (!auth_is_on(a->auth) || !(w->txn || w->put || w->del)) {
         return false;
     }
-    if (api_get_caller(a, c->call, &who) != 0) {
+    if (api_get_caller(a, c->call, &caller) != 0) {
         return true;
     }
     if (w->txn) {
-        return apply_check_txn_keys(a->config.apply, &who, w->txn) != 0;
+        return apply_check_txn_keys(a->config.apply, &caller, w->txn) != 0;
     }
-    return auth_check_keys(a->auth, &who, AUTH_WRITE,
+    return auth_check_keys(a->auth, &caller, AUTH_WRITE,
                            w->put ? w->put->key : w->del->key,
                            w->put ? (struct slice){NULL, 0} : w->del->end) != 0;
 }

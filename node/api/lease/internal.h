@@ -76,15 +76,13 @@ void api_expire_leases(struct api *a);
 void api_expire_stop(struct api *a);
 
 /* ---- keepalive.c ---- */
-void api_keepalive(struct grpc_call *call, struct slice message);
+api_method api_keepalive;
 void api_keepalive_half_close(struct grpc_call *call);
 void api_keepalive_end(struct grpc_call *call);
 
 /* ---- lease.c ---- */
-void api_lease_grant(struct grpc_call *call, struct slice message);
-void api_lease_revoke(struct grpc_call *call, struct slice message);
-void api_lease_time_to_live(struct grpc_call *call, struct slice message);
-void api_lease_leases(struct grpc_call *call, struct slice message);
+api_method api_lease_grant, api_lease_revoke, api_lease_time_to_live,
+    api_lease_leases;
 /* api_propose() for a grant, which counts for its tenant until it is applied.
  */
 void api_propose_grant(struct api_call *c, struct slice message,

@@ -20,9 +20,9 @@ static int lease_decode_numbers(struct slice message, uint64_t ret_numbers[3])
 void api_propose_grant(struct api_call *c, struct slice message,
                        void (*proceed)(struct api_call *c))
 {
-    struct auth_caller who;
-    int err = api_get_caller(c->api, c->call, &who);
-    err = err ? err : api_tenant_check_lease(c->api, c->call, &who);
+    struct auth_caller caller;
+    int err = api_get_caller(c->api, c->call, &caller);
+    err = err ? err : api_tenant_check_lease(c->api, c->call, &caller);
     err = err ? err : api_memory_check_leases(c->api);
     if (err) {
         api_call_fail(c, err);
@@ -33,7 +33,7 @@ void api_propose_grant(struct api_call *c, struct slice message,
         c->reserved = (struct api_reserved){.tenant = t, .is_lease = true};
         t->writes.lease_count++;
     }
-    api_propose_as(c, &who, ENTRY_LEASE_GRANT, message, proceed);
+    api_propose_as(c, &caller, ENTRY_LEASE_GRANT, message, proceed);
 }
 
 struct grant_call {
@@ -144,14 +144,14 @@ static bool lease_revoke_needs_read(const struct revoke_call *r)
 {
     struct api *a = r->base.api;
     int64_t id = r->write.revoked_lease;
-    struct auth_caller who;
+    struct auth_caller caller;
     struct slice key;
-    if (!auth_is_on(a->auth) || api_get_caller(a, r->base.call, &who) != 0 ||
-        auth_check_admin(a->auth, &who) == 0) {
+    if (!auth_is_on(a->auth) || api_get_caller(a, r->base.call, &caller) != 0 ||
+        auth_check_admin(a->auth, &caller) == 0) {
         return false;
     }
     return !lease_seek_key(a->config.lessor, id, slice_str(""), &key) ||
-           apply_check_lease(a->config.apply, &who, id, AUTH_WRITE) != 0;
+           apply_check_lease(a->config.apply, &caller, id, AUTH_WRITE) != 0;
 }
 
 void api_lease_revoke(struct grpc_call *call, struct slice message)
@@ -349,10 +349,10 @@ static void lease_serve_list(struct api_call *c)
     int64_t *ids;
     size_t count = lease_list(a->config.lessor, &ids);
     api_pass_spend(a, count * MVCC_ROW_WORK);
-    struct auth_caller who;
-    int err = count ? api_get_caller(a, call, &who) : 0;
+    struct auth_caller caller;
+    int err = count ? api_get_caller(a, call, &caller) : 0;
     for (size_t i = 0; i < count && err == 0; i++) {
-        err = apply_check_lease(a->config.apply, &who, ids[i], AUTH_READ);
+        err = apply_check_lease(a->config.apply, &caller, ids[i], AUTH_READ);
     }
     for (size_t i = 0; i < count && err == 0; i++) {
         uint8_t status[1 + VARINT_SIZE_MAX];

@@ -22,26 +22,20 @@ void api_auto_compact(struct api *a);
 void api_auto_compact_stop(struct api *a);
 
 /* ---- hash.c ---- */
-void api_hash(struct grpc_call *call, struct slice message);
+api_method api_hash;
 
 /* ---- health.c ---- */
-void api_health_check(struct grpc_call *call, struct slice message);
-void api_health_watch(struct grpc_call *call, struct slice message);
-void api_health_list(struct grpc_call *call, struct slice message);
+api_method api_health_check, api_health_watch, api_health_list;
 
 /* ---- maintenance.c ---- */
-void api_status_rpc(struct grpc_call *call, struct slice message);
-void api_alarm_rpc(struct grpc_call *call, struct slice message);
-void api_hash_kv(struct grpc_call *call, struct slice message);
-void api_defragment(struct grpc_call *call, struct slice message);
-void api_move_leader(struct grpc_call *call, struct slice message);
+api_method api_status_rpc, api_alarm_rpc, api_hash_kv, api_defragment,
+    api_move_leader;
 
 /* ---- node.c ---- */
-void api_node_connections(struct grpc_call *call, struct slice message);
-void api_node_log_level(struct grpc_call *call, struct slice message);
+api_method api_node_connections, api_node_log_level;
 
 /* ---- snapshot.c ---- */
-void api_snapshot(struct grpc_call *call, struct slice message);
+api_method api_snapshot;
 void api_snapshot_end(struct grpc_call *call);
 
 #endif

@@ -51,8 +51,7 @@ int api_footprint_check_leases(struct api *a, struct slice user, int64_t count);
 void api_footprint_tick(struct api *a, uint64_t now_ms);
 
 /* ---- limits.c ---- */
-void api_limits_set(struct grpc_call *call, struct slice message);
-void api_limits_list(struct grpc_call *call, struct slice message);
+api_method api_limits_set, api_limits_list;
 
 /* ---- prefix_quota.c ---- */
 /* Only while there are accounts. They check the quotas, and reserve the growth
@@ -60,7 +59,7 @@ void api_limits_list(struct grpc_call *call, struct slice message);
 int api_space_reserve_put(struct api_call *c, const struct proto_put *put);
 int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn);
 /* Whether the user may see the use of the account. */
-bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
+bool api_space_is_visible(const struct api *a, const struct auth_caller *caller,
                           const struct quota_account *account);
 /* Begins to count the keys of new accounts, in slices. */
 void api_space_count(struct api *a);
@@ -77,9 +76,9 @@ void api_quota_stop(struct api *a);
 
 /* ---- user_limits.c ---- */
 /* These return 0 or API_OVER_LIMIT. A lease belongs to the user in its entry,
- * so an address with a limit becomes the user of `who`. */
+ * so an address with a limit becomes the user of `caller`. */
 int api_tenant_check_lease(struct api *a, const struct grpc_call *call,
-                           struct auth_caller *who);
+                           struct auth_caller *caller);
 int api_tenant_check_watch(struct api_stream *s);
 /* Call after each request of a stream of watches, and at its end. */
 void api_tenant_count_watches(struct api_stream *s);

@@ -97,7 +97,7 @@ static Pblim__Quota *api_limits_new_quota(struct arena *arena, int64_t bytes,
 }
 
 static void api_limits_list_quotas(const struct limits_list_call *l,
-                                   const struct auth_caller *who,
+                                   const struct auth_caller *caller,
                                    Pblim__ListResponse *r)
 {
     const struct api *a = l->base.api;
@@ -108,7 +108,7 @@ static void api_limits_list_quotas(const struct limits_list_call *l,
     size_t count = 0;
     for (size_t i = 0; i < b->count; i++) {
         list[count] = b->accounts[i];
-        count += api_space_is_visible(a, who, b->accounts[i]);
+        count += api_space_is_visible(a, caller, b->accounts[i]);
     }
     r->n_quotas =
         l->fullest ? quota_select_fullest(list, count, l->fullest) : count;
@@ -206,9 +206,9 @@ static void api_limits_answer(struct api_call *c)
     struct api *a = c->api;
     Pb__ResponseHeader header;
     Pblim__ListResponse r = PBLIM__LIST_RESPONSE__INIT;
-    struct auth_caller who;
-    int err = api_get_caller(a, c->call, &who);
-    err = err ? err : api_check_auth_revision(a, &who);
+    struct auth_caller caller;
+    int err = api_get_caller(a, c->call, &caller);
+    err = err ? err : api_check_auth_revision(a, &caller);
     if (err) {
         api_fail(c->call, err);
         return;
@@ -217,16 +217,16 @@ static void api_limits_answer(struct api_call *c)
     if (!api_call_reserve_response(c, bytes, api_limits_answer)) {
         return;
     }
-    if (auth_check_admin(a->auth, &who) == 0) {
+    if (auth_check_admin(a->auth, &caller) == 0) {
         const struct limit_numbers *roles = limits_of_roles(a->limits);
         r.each_role = roles ? api_limits_new_quota(grpc_call_arena(c->call),
                                                    roles->bytes, roles->keys)
                             : NULL;
         api_limits_add_all_users(l);
-    } else if (who.user.size) {
-        api_limits_add_user(l, who.user, true);
+    } else if (caller.user.size) {
+        api_limits_add_user(l, caller.user, true);
     }
-    api_limits_list_quotas(l, &who, &r);
+    api_limits_list_quotas(l, &caller, &r);
     api_header_pb(a, mvcc_revision(*a->mvcc), &header);
     r.header = &header;
     r.users = l->users;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "base/text.h"
 #include "internal.h"
 
@@ -74,11 +75,6 @@ static int64_t api_space_sum(int64_t a, int64_t b)
     return a + b;
 }
 
-static int64_t api_space_larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void api_space_combine(struct quota_claim *to,
                               const struct quota_claim *c,
                               int64_t (*op)(int64_t, int64_t))
@@ -124,7 +120,7 @@ static void api_space_add_put(struct space_plan *p, struct slice key,
     } else {
         /* The value is stored again, which adds to the history. */
         claim.worst.bytes =
-            (int64_t)key.size + api_space_larger(old_size, p->pending_size);
+            (int64_t)key.size + max_i64(old_size, p->pending_size);
     }
     api_space_add(p, account, claim);
 }
@@ -239,7 +235,7 @@ static void api_space_add_txn(struct space_plan *p, const Pb__TxnRequest *txn,
         if (!is_nested && g->claim.key_space == 0) {
             g->claim = *other;
         } else if (is_nested || other->key_space) {
-            api_space_combine(&g->claim, other, api_space_larger);
+            api_space_combine(&g->claim, other, max_i64);
         }
         api_space_combine(api_space_claim_of(outer, g->account), &g->claim,
                           api_space_sum);
@@ -251,17 +247,17 @@ static void api_space_add_txn(struct space_plan *p, const Pb__TxnRequest *txn,
 
 /* ---- rejections ---- */
 
-bool api_space_is_visible(const struct api *a, const struct auth_caller *who,
+bool api_space_is_visible(const struct api *a, const struct auth_caller *caller,
                           const struct quota_account *account)
 {
     uint8_t bytes[LIMIT_NAME_SIZE_MAX];
     struct slice key = account->prefix, end = auth_prefix_end(key, bytes);
-    return auth_check_keys(a->auth, who, AUTH_READ, key, end) == 0 ||
-           auth_check_keys(a->auth, who, AUTH_WRITE, key, end) == 0;
+    return auth_check_keys(a->auth, caller, AUTH_READ, key, end) == 0 ||
+           auth_check_keys(a->auth, caller, AUTH_WRITE, key, end) == 0;
 }
 
 /* The use of a prefix that also has the keys of others is left out. */
-static int api_space_refuse(struct api *a, const struct auth_caller *who,
+static int api_space_refuse(struct api *a, const struct auth_caller *caller,
                             const struct api_growth *g, bool is_of_bytes)
 {
     const struct quota_account *account = g->account;
@@ -274,7 +270,7 @@ static int api_space_refuse(struct api *a, const struct auth_caller *who,
     api_tenant_quote(text, account->prefix);
     buf_printf(text, " is exceeded: its limit is %" PRId64 " %s", limit,
                is_of_bytes ? "bytes" : "keys");
-    if (api_space_is_visible(a, who, account)) {
+    if (api_space_is_visible(a, caller, account)) {
         buf_printf(text, ", %" PRId64 " are in use", used);
     }
     int64_t added = is_of_bytes ? g->claim.net.bytes : g->claim.net.keys;
@@ -287,12 +283,12 @@ static int api_space_refuse(struct api *a, const struct auth_caller *who,
     return API_OVER_LIMIT;
 }
 
-static int api_space_check(struct api *a, const struct auth_caller *who,
+static int api_space_check(struct api *a, const struct auth_caller *caller,
                            const struct api_growth *g)
 {
     enum quota_verdict verdict = quota_check(g->account, &g->claim);
     if (verdict != QUOTA_FITS) {
-        return api_space_refuse(a, who, g, verdict == QUOTA_OVER_BYTES);
+        return api_space_refuse(a, caller, g, verdict == QUOTA_OVER_BYTES);
     }
     return api_footprint_check(a, g->account, &g->claim);
 }
@@ -320,14 +316,16 @@ static void api_space_reserve(struct api_call *c, struct api_growth g)
 
 /* Checks the accounts in which the write puts, reserves their claims, and frees
  * the plan. */
-static int api_space_commit(struct api_call *c, const struct auth_caller *who,
+static int api_space_commit(struct api_call *c,
+                            const struct auth_caller *caller,
                             const struct space_plan *plan)
 {
     struct api_growth *items = plan->branch->items;
     int err = plan->err;
     for (size_t i = 0; i < plan->branch->count && err == 0; i++) {
-        err = items[i].claim.key_space ? api_space_check(c->api, who, &items[i])
-                                       : 0;
+        err = items[i].claim.key_space
+                  ? api_space_check(c->api, caller, &items[i])
+                  : 0;
     }
     for (size_t i = 0; i < plan->branch->count && err == 0; i++) {
         if (items[i].claim.key_space) {
@@ -356,10 +354,10 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
     if (account == NULL) {
         return 0;
     }
-    struct auth_caller who = {0};
+    struct auth_caller caller = {0};
     if (auth_is_on(a->auth)) {
-        who = api_space_caller(c);
-        if (auth_check_keys(a->auth, &who, AUTH_WRITE, put->key,
+        caller = api_space_caller(c);
+        if (auth_check_keys(a->auth, &caller, AUTH_WRITE, put->key,
                             (struct slice){NULL, 0}) != 0) {
             return 0;
         }
@@ -383,13 +381,13 @@ int api_space_reserve_put(struct api_call *c, const struct proto_put *put)
     }
     api_space_add_put(&plan, put->key, put->value.size, put->ignore_value,
                       false);
-    return api_space_commit(c, &who, &plan);
+    return api_space_commit(c, &caller, &plan);
 }
 
 int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
 {
-    struct auth_caller who = api_space_caller(c);
-    if (apply_check_txn_keys(c->api->config.apply, &who, txn) != 0) {
+    struct auth_caller caller = api_space_caller(c);
+    if (apply_check_txn_keys(c->api->config.apply, &caller, txn) != 0) {
         return 0;
     }
     const Pb__DeleteRangeRequest *deletions[CREDITED_RANGES_MAX];
@@ -405,7 +403,7 @@ int api_space_reserve_txn(struct api_call *c, const Pb__TxnRequest *txn)
         plan.deletions = deletions;
         api_space_add_txn(&plan, txn, false);
     }
-    return api_space_commit(c, &who, &plan);
+    return api_space_commit(c, &caller, &plan);
 }
 
 /* ---- the first count ---- */

@@ -4,18 +4,18 @@
 /* ---- leases ---- */
 
 int api_tenant_check_lease(struct api *a, const struct grpc_call *call,
-                           struct auth_caller *who)
+                           struct auth_caller *caller)
 {
     bool is_user = auth_is_on(a->auth);
-    struct slice user = is_user ? who->user : grpc_call_address(call);
+    struct slice user = is_user ? caller->user : grpc_call_address(call);
     const struct limit_user *u = limits_of_user(a->limits, user);
     const struct api_tenant *t = api_tenant_find(a, user, is_user);
-    if (u == NULL || (is_user && auth_check_admin(a->auth, who) == 0)) {
+    if (u == NULL || (is_user && auth_check_admin(a->auth, caller) == 0)) {
         return 0;
     }
     int64_t limit = api_tenant_limits(a, user, is_user).leases;
     if (limit) {
-        who->user = user;
+        caller->user = user;
     }
     int64_t count = u->lease_count + (t ? t->writes.lease_count : 0);
     return limit && count >= limit

@@ -42,7 +42,7 @@ int api_watch_check_size(const struct api *a, size_t size);
 /* Encodes the fields between header and events. */
 uint8_t *api_watch_head(uint8_t *to, const struct watch_response *r);
 void api_watch_drained(struct grpc_call *call);
-void api_watch(struct grpc_call *call, struct slice message);
+api_method api_watch;
 void api_watch_end(struct grpc_call *call);
 
 #endif

@@ -1,18 +1,9 @@
 /* Memory pressure, and the admission of allocations; see memory.h. */
 #include "memory.h"
+#include "base/minmax.h"
 
 /* More than any memory, and safe to add to. */
 #define UNLIMITED (INT64_MAX / 4)
-
-static int64_t memory_min(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t memory_max(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 static bool memory_is_unlimited(const struct memory_budget *b)
 {
@@ -44,7 +35,7 @@ static int64_t memory_responses(const struct memory_budget *b)
 
 int64_t memory_counted(const struct memory_budget *b)
 {
-    int64_t sum = memory_min(b->bytes[MEMORY_STORE], b->share);
+    int64_t sum = min_i64(b->bytes[MEMORY_STORE], b->share);
     for (enum memory_kind kind = 0; kind < MEMORY_STORE; kind++) {
         sum += b->bytes[kind];
     }
@@ -81,20 +72,20 @@ int64_t memory_for_responses(const struct memory_budget *b)
         return UNLIMITED;
     }
     int64_t used = memory_responses(b);
-    int64_t left = memory_max(memory_available(b), memory_reserve(b) - used);
-    return memory_is_strict(b) ? memory_min(left, memory_half(b) - used) : left;
+    int64_t left = max_i64(memory_available(b), memory_reserve(b) - used);
+    return memory_is_strict(b) ? min_i64(left, memory_half(b) - used) : left;
 }
 
 uint64_t memory_allowance(const struct memory_budget *b)
 {
-    return (uint64_t)memory_max(memory_for_responses(b) / ADMIT_SHARE_DIVISOR,
-                                ADMIT_LARGE_BYTES);
+    return (uint64_t)max_i64(memory_for_responses(b) / ADMIT_SHARE_DIVISOR,
+                             ADMIT_LARGE_BYTES);
 }
 
 /* Half of the memory is the largest margin, and a request is copied twice. */
 int64_t memory_uploads_max(const struct memory_budget *b)
 {
-    return memory_max((memory_available(b) - memory_half(b)) / 3, b->share / 2);
+    return max_i64((memory_available(b) - memory_half(b)) / 3, b->share / 2);
 }
 
 /* ---- pressure ---- */
@@ -155,10 +146,9 @@ int64_t memory_margin(const struct memory_budget *b, enum memory_use use,
     }
     /* Large requests leave a share each for their copies in the log and the
      * store, and for the entries of other members. */
-    return is_in_budget
-               ? memory_reserve(b)
-               : memory_max(3 * b->share,
-                            memory_min(ADMIT_WRITE_PATH_BYTES, memory_half(b)));
+    return is_in_budget ? memory_reserve(b)
+                        : max_i64(3 * b->share, min_i64(ADMIT_WRITE_PATH_BYTES,
+                                                        memory_half(b)));
 }
 
 bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
@@ -191,7 +181,7 @@ enum memory_verdict memory_request(struct memory_budget *b, uint64_t bytes,
     }
     int64_t responses = memory_responses(b);
     freed_soon += b->promised + (responses > memory_reserve(b) ? responses : 0);
-    int64_t least = wanted - memory_max(freed_soon, 0);
+    int64_t least = wanted - max_i64(freed_soon, 0);
     if (memory_reclaim(b, least) < least) {
         return MEMORY_TOO_LARGE;
     }

@@ -1,5 +1,6 @@
 /* The list of spans and its queries. */
 #include "times.h"
+#include "base/minmax.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -27,16 +28,6 @@ int64_t times_revision(const struct times *t)
     return t->count ? t->spans[t->count - 1].revision : 0;
 }
 
-static int64_t times_least(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t times_greatest(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void times_invalidate_encoded(struct times *t)
 {
     t->sealed = 0;
@@ -51,8 +42,8 @@ static void times_merge_old(struct times *t)
         const struct times_span *a = &t->spans[2 * i], *b = a + 1;
         t->spans[i] = (struct times_span){
             .revision = b->revision,
-            .from_s = times_least(a->from_s, b->from_s),
-            .to_s = times_greatest(a->to_s, b->to_s),
+            .from_s = min_i64(a->from_s, b->from_s),
+            .to_s = max_i64(a->to_s, b->to_s),
         };
     }
     memmove(t->spans + pairs, t->spans + 2 * (size_t)pairs,
@@ -69,17 +60,15 @@ void times_add(struct times *t, int64_t revision, int64_t from_s, int64_t to_s)
     if (t->count > t->sealed && last->to_s == to_s &&
         from_s - last->from_s <= 1) {
         last->revision = revision;
-        last->from_s = times_least(last->from_s, from_s);
+        last->from_s = min_i64(last->from_s, from_s);
         return;
     }
     if (t->count == TIMES_SPANS_MAX) {
         times_merge_old(t);
     }
     ARRAY_RESERVE(t->spans, t->capacity, t->count + 1, FIRST_CAPACITY);
-    t->spans[t->count++] =
-        (struct times_span){.revision = revision,
-                            .from_s = times_least(from_s, to_s),
-                            .to_s = to_s};
+    t->spans[t->count++] = (struct times_span){
+        .revision = revision, .from_s = min_i64(from_s, to_s), .to_s = to_s};
 }
 
 void times_doubt(struct times *t, int64_t now_s)
@@ -90,7 +79,7 @@ void times_doubt(struct times *t, int64_t now_s)
     }
     int64_t good_s = at ? t->spans[at - 1].to_s : 0;
     for (uint32_t i = at; i < t->count; i++) {
-        t->spans[i].from_s = times_least(t->spans[i].from_s, good_s);
+        t->spans[i].from_s = min_i64(t->spans[i].from_s, good_s);
     }
     if (at < t->count) {
         times_invalidate_encoded(t);

@@ -15,6 +15,7 @@
  * has no reports, so it doubles its timeout when elections keep failing.
  */
 #include "base/bug.h"
+#include "base/minmax.h"
 #include "internal.h"
 
 enum {
@@ -32,11 +33,6 @@ enum {
 
 static const uint32_t timeouts_ms[] = {250, 500, 1000, 1500, 2000, 3000, 5000};
 enum { TIMEOUT_COUNT = sizeof timeouts_ms / sizeof *timeouts_ms };
-
-static uint64_t timing_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* The least timeout of at least `ms`, or the highest one. */
 static uint32_t timing_round_up(uint64_t ms)
@@ -78,8 +74,8 @@ static void timing_note_peaks(struct health *h)
     for (uint32_t i = 0; i < conf->voter_count; i++) {
         const struct health_member *m = health_member(h, conf->voters[i]);
         if (m) {
-            uint64_t worst = timing_max(m->stall_worst_ms, m->rtt_worst_ms);
-            t->peaks_ms[0] = (uint32_t)timing_max(t->peaks_ms[0], worst);
+            uint64_t worst = max_u64(m->stall_worst_ms, m->rtt_worst_ms);
+            t->peaks_ms[0] = (uint32_t)max_u64(t->peaks_ms[0], worst);
         }
     }
 }
@@ -120,11 +116,11 @@ static uint32_t timing_required(const struct health *h,
         const struct health_member *m = health_member(h, voters->list[i].id);
         needs_ms[i] = 0;
         if (m) {
-            uint64_t fsync_us = timing_max(
-                m->fsync_median_us, m->is_disk_slow ? m->fsync_now_us : 0);
-            needs_ms[i] = timing_round_up(timing_max(
-                10 * (uint64_t)m->rtt_median_ms, 2 * fsync_us / 1000));
-            rtt_ms = (uint32_t)timing_max(rtt_ms, m->rtt_median_ms);
+            uint64_t fsync_us = max_u64(m->fsync_median_us,
+                                        m->is_disk_slow ? m->fsync_now_us : 0);
+            needs_ms[i] = timing_round_up(
+                max_u64(10 * (uint64_t)m->rtt_median_ms, 2 * fsync_us / 1000));
+            rtt_ms = (uint32_t)max_u64(rtt_ms, m->rtt_median_ms);
         }
     }
     /* `voters` lacks this leader. Without it, an election needs a majority of
@@ -135,15 +131,14 @@ static uint32_t timing_required(const struct health *h,
     uint64_t ms = health_nth_least(needs_ms, voters->count, needed - 1);
 
     uint64_t delay_ms =
-        3 * timing_max(h->timing.peaks_ms[0], h->timing.peaks_ms[1]);
-    uint64_t delay_ms_max =
-        timing_max(DEFAULT_ELECTION_MS, 20 * (uint64_t)rtt_ms);
-    ms = timing_max(ms, delay_ms < delay_ms_max ? delay_ms : delay_ms_max);
+        3 * max_u64(h->timing.peaks_ms[0], h->timing.peaks_ms[1]);
+    uint64_t delay_ms_max = max_u64(DEFAULT_ELECTION_MS, 20 * (uint64_t)rtt_ms);
+    ms = max_u64(ms, delay_ms < delay_ms_max ? delay_ms : delay_ms_max);
 
-    uint64_t settle_ms = timing_max(SETTLE_MS, health_leadership_rest_ms(h));
+    uint64_t settle_ms = max_u64(SETTLE_MS, health_leadership_rest_ms(h));
     if (!health_timing_may_hurry(h) ||
         h->now_ms - h->leader_since_ms < settle_ms) {
-        ms = timing_max(ms, DEFAULT_ELECTION_MS);
+        ms = max_u64(ms, DEFAULT_ELECTION_MS);
     }
     return timing_round_up(ms);
 }
@@ -179,8 +174,8 @@ static uint32_t timing_without_leader(struct health *h)
         is_new_term && ++t->leaderless_terms > 2 && !HAS_BUG(LIFE_NO_BACKOFF);
     /* A candidate's own vote must be durable before its timeout. */
     uint64_t own_ms = h->own.is_disk_slow ? h->own.fsync_now_us / 500 : 0;
-    uint64_t ms = timing_max(t->election_ms << backs_off, own_ms);
-    return timing_round_up(timing_max(ms, DEFAULT_ELECTION_MS));
+    uint64_t ms = max_u64(t->election_ms << backs_off, own_ms);
+    return timing_round_up(max_u64(ms, DEFAULT_ELECTION_MS));
 }
 
 /* *ret_rank is 0 unless the leader's timing is in force. */
@@ -237,13 +232,12 @@ void health_timing_tick(struct health *h, const struct raft_status *now,
         /* A leader steps down at most two election timeouts after the last
          * response of a majority. A leader that stalls counts no ticks, so a
          * timeout below the default does not shorten this time. */
-        t->overlap_until_ms =
-            h->order.arrived_ms +
-            2 * timing_max(t->election_ms, DEFAULT_ELECTION_MS);
+        t->overlap_until_ms = h->order.arrived_ms +
+                              2 * max_u64(t->election_ms, DEFAULT_ELECTION_MS);
     }
     t->has_rank = rank != 0;
     uint32_t heartbeat_ms =
-        (uint32_t)timing_max(t->election_ms / 10, HEARTBEAT_MS_MIN);
+        (uint32_t)max_u64(t->election_ms / 10, HEARTBEAT_MS_MIN);
     uint32_t ticks = t->election_ms / heartbeat_ms;
     /* The first rank waits one tick more than the timeout, because the others
      * refuse to vote before theirs has passed. */
@@ -267,5 +261,5 @@ uint64_t health_overlap_ms(const struct health *h)
         transfer->to == h->own.id && transfer->term + 1 == raft_term(h->raft);
     uint64_t until_ms = has_resigned ? 0 : h->timing.overlap_until_ms;
     uint64_t left_ms = until_ms > h->now_ms ? until_ms - h->now_ms : 0;
-    return timing_max(left_ms / h->config.time_divisor, h->status.election_ms);
+    return max_u64(left_ms / h->config.time_divisor, h->status.election_ms);
 }

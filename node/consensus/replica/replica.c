@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/err.h"
+#include "base/minmax.h"
 #include "internal.h"
 
 int replica_new(const struct replica_config *config,
@@ -128,11 +129,6 @@ static void note_changes(struct replica *r)
     r->callbacks.changed(r->callbacks.ctx, &before, now);
 }
 
-static uint32_t replica_max(uint32_t a, uint32_t b)
-{
-    return a > b ? a : b;
-}
-
 /* A member is taken back if a sync and a round trip are well below a stall. The
  * probe may also have to wait for the sync before its own. */
 static uint32_t replica_probe_ms(struct replica *r, uint32_t stall_ms)
@@ -144,7 +140,7 @@ static uint32_t replica_probe_ms(struct replica *r, uint32_t stall_ms)
             health_member(r->health, conf->voters[i]);
         if (m && m->id != r->status.id &&
             m->fsync_now_us / 1000 + m->rtt_median_ms <= prompt_ms) {
-            wait_ms = replica_max(wait_ms, m->fsync_now_us / 1000);
+            wait_ms = max_u64(wait_ms, m->fsync_now_us / 1000);
         }
     }
     return prompt_ms + wait_ms;
@@ -156,7 +152,7 @@ static uint32_t replica_probe_ms(struct replica *r, uint32_t stall_ms)
 static void replica_set_witness_ticks(struct replica *r)
 {
     const struct health_status *timing = health_status(r->health);
-    uint32_t divisor = replica_max(r->config.health.time_divisor, 1);
+    uint32_t divisor = max_u64(r->config.health.time_divisor, 1);
     uint32_t tick_ms = timing->heartbeat_ms * divisor;
     uint32_t configured_ms =
         (uint32_t)r->config.tick_ms * r->config.raft.election_ticks * divisor;
@@ -164,7 +160,7 @@ static void replica_set_witness_ticks(struct replica *r)
     if (stall_ms > timing->election_ms * divisor) {
         stall_ms = timing->election_ms * divisor;
     }
-    stall_ms = replica_max(stall_ms, replica_max(STALL_MS, configured_ms));
+    stall_ms = max_u64(stall_ms, max_u64(STALL_MS, configured_ms));
     raft_set_witness_ticks(r->raft, stall_ms / tick_ms,
                            replica_probe_ms(r, stall_ms) / tick_ms,
                            WITNESS_ANSWER_MS / tick_ms);

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/mem.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"

@@ -5,7 +5,6 @@
  * slash. Behind a proxy, an etcd member or an older node sends those keys too,
  * so another call begins after them.
  */
-#include "base/err.h"
 #include "base/text.h"
 #include "key.h"
 #include "proto/proto.h"

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/list.h"
 #include "base/table.h"
 #include "proto/proto.h"

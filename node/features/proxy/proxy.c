@@ -1,7 +1,6 @@
 /* Starts, connects and stops the parts of the gRPC proxy. */
 #include "proxy.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/heap.h"

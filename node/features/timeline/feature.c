@@ -9,8 +9,6 @@
  * read has succeeded. Revisions applied until then were created at any time
  * since the last confirmation.
  */
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "base/log.h"
 #include "internal.h"

@@ -189,6 +189,12 @@ static void survey_update_peers(struct node *n, uint64_t now_ms)
     }
 }
 
+static void survey_poll(struct node *n)
+{
+    survey_update_peers(n, loop_now_ms(n->loop));
+    survey_ask_those_due(n, loop_now_ms(n->loop));
+}
+
 /* ---- the view ---- */
 
 static struct survey_member survey_member_of(struct node *n,
@@ -246,9 +252,7 @@ uint64_t node_survey_refresh(struct node *n)
 
 bool node_survey_has(struct node *n, uint64_t refresh)
 {
-    uint64_t now_ms = loop_now_ms(n->loop);
-    survey_update_peers(n, now_ms);
-    survey_ask_those_due(n, now_ms);
+    survey_poll(n);
     for (uint32_t i = 0; i < n->survey->peer_count && !n->stopping; i++) {
         const struct survey_peer *p = n->survey->peers[i];
         if (survey_is_reachable(p) && p->answered_refresh < refresh) {
@@ -267,10 +271,8 @@ const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
 int node_survey_find_etcd(void *ctx)
 {
     struct node *n = ctx;
-    uint64_t now_ms = loop_now_ms(n->loop);
     int err = ERR_NOT_FOUND;
-    survey_update_peers(n, now_ms);
-    survey_ask_those_due(n, now_ms);
+    survey_poll(n);
     for (uint32_t i = 0; i < n->survey->peer_count; i++) {
         const struct survey_peer *p = n->survey->peers[i];
         if (p->program == SURVEY_ETCD) {
@@ -289,10 +291,8 @@ int node_survey_check_users(void *ctx, bool adds, struct buf *ret_why)
 {
     struct node *n = ctx;
     const struct members *ms = node_known_members(n);
-    uint64_t now_ms = loop_now_ms(n->loop);
     int err = 0;
-    survey_update_peers(n, now_ms);
-    survey_ask_those_due(n, now_ms);
+    survey_poll(n);
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
         const struct survey_peer *p = survey_find(n->survey, m->id);
@@ -344,10 +344,8 @@ int node_survey_check_limits(void *ctx, struct buf *ret_why)
 {
     struct node *n = ctx;
     const struct members *ms = node_known_members(n);
-    uint64_t now_ms = loop_now_ms(n->loop);
     int err = 0;
-    survey_update_peers(n, now_ms);
-    survey_ask_those_due(n, now_ms);
+    survey_poll(n);
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
         const struct survey_peer *p = survey_find(n->survey, m->id);

@@ -1,7 +1,6 @@
 /* Creates, checks, syncs and deletes directories. */
 #include <dirent.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>

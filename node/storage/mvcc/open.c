@@ -4,16 +4,12 @@
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 #include "internal.h"
 
 enum {
     FLUSH_BYTES_DEFAULT = 5 << 20,
 };
-
-static int64_t max_revision(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 static int read_state(struct mvcc *m, int64_t *ret_scheduled)
 {
@@ -40,10 +36,9 @@ static int read_state(struct mvcc *m, int64_t *ret_scheduled)
     m->applied_term = m->durable.term;
     m->keys = m->durable.keys;
     m->knows_keys = m->durable.knows_keys;
-    m->revision =
-        max_revision(m->durable.revision, max_revision(scheduled, finished));
+    m->revision = max_i64(m->durable.revision, max_i64(scheduled, finished));
     m->compacted_revision = finished;
-    m->compact_revision = max_revision(scheduled, finished);
+    m->compact_revision = max_i64(scheduled, finished);
     *ret_scheduled = scheduled;
     return 0;
 }

@@ -9,7 +9,6 @@
 
 #include "base/admission/memory.h"
 #include "base/endian.h"
-#include "base/err.h"
 #include "grpc/local.h"
 
 static struct grpc_client_call *grpc_client_call_of(struct h2_stream *st)

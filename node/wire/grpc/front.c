@@ -2,7 +2,6 @@
  * The part of a server on an I/O thread: sends complete messages to the
  * server's thread, and its responses to the clients. See relay.h.
  */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/admission/memory.h"

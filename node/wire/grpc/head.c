@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/admission/memory.h"
-#include "base/err.h"
 #include "base/text.h"
 #include "grpc/internal.h"
 

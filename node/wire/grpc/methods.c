@@ -1,5 +1,4 @@
 /* Finds the method for a request's path, with a hash table. */
-#include <stdlib.h>
 
 #include "grpc/internal.h"
 

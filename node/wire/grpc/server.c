@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/admission/memory.h"
-#include "base/err.h"
 #include "grpc/local.h"
 #include "grpc/relay.h"
 

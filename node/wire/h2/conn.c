@@ -2,7 +2,6 @@
  * Drives nghttp2 for one connection: settings, limits against floods, and the
  * conversion of its callbacks to struct h2_events.
  */
-#include <assert.h>
 #include <stdlib.h>
 
 #include "base/err.h"
