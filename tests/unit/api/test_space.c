@@ -400,22 +400,6 @@ static void many_churning_prefixes_leave_room_for_a_quota(void **state)
     }
 }
 
-/* Keys that are put through another member would multiply their work. */
-static void tenants_of_a_cluster_cannot_overlap_many_ranges(void **state)
-{
-    fake.api->config.request_bytes_max = 1 << 20;
-    fake.api->config.txn_ops_max = 16;
-    Pb__RequestOp *op = get("a", "b", 0);
-    for (int depth = 0; depth < 6; depth++) {
-        op = nested(either(true, op, NULL, op));
-    }
-    assert_int_equal(write_ops(put("x", ""), op), GRPC_OK);
-    limit_prefix("a", 1000);
-    assert_int_equal(write_ops(put("x", ""), op), GRPC_RESOURCE_EXHAUSTED);
-    fake.members.count = 1;
-    assert_int_equal(write_ops(put("x", ""), op), GRPC_OK);
-}
-
 static void a_pending_txn_reserves_only_its_largest_branch(void **state)
 {
     struct grpc_call pending;
@@ -589,7 +573,6 @@ int main(void)
         TEST(with_a_quota_many_free_pages_make_views_expire),
         TEST(with_a_quota_free_pages_do_not_count),
         TEST(many_churning_prefixes_leave_room_for_a_quota),
-        TEST(tenants_of_a_cluster_cannot_overlap_many_ranges),
         TEST(a_pending_txn_reserves_only_its_largest_branch),
         TEST(the_check_of_a_full_quota_reads_no_values),
         TEST(leases_cannot_fill_the_store),

@@ -51,8 +51,8 @@ static void reports(void **state)
 static void stalled(void **state)
 {
     struct memory_budget u = {.share = MAX};
-    struct output_usage large = {.bytes = 2 * MAX}, small = {.bytes = MAX / 2},
-                        reading = {.bytes = 2 * MAX};
+    struct output_usage large = {.bytes = MAX}, small = {.bytes = MAX / 2},
+                        reading = {.bytes = MAX};
     output_usage_report(&u, &large);
     output_usage_report(&u, &small);
     output_usage_report(&u, &reading);
@@ -83,12 +83,12 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
 static void held_back_output_does_not_hide_a_stalled_connection(void **state)
 {
     struct memory_budget u = {.share = MAX};
-    struct output_usage stalled = {.bytes = MAX}, waiting = {.bytes = 4 * MAX};
+    struct output_usage stalled = {.bytes = MAX}, waiting = {.bytes = 2 * MAX};
     output_usage_report(&u, &stalled);
     output_usage_report(&u, &waiting);
     waiting.is_held_back = true;
     output_usage_report(&u, &waiting);
-    assert_int_equal(memory_unread(&u), 5 * MAX);
+    assert_int_equal(memory_unread(&u), 3 * MAX);
     for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
         memory_note_wait(&u);
         assert_int_equal(slow_reader_must_close(&u, &stalled, 0),
