@@ -158,7 +158,6 @@ static void net_conn_free(struct conn *c)
     list_remove(&c->closed_link);
     conn_release_backlog(c);
     free(c->queue);
-    free(c->local);
     free(c);
 }
 
@@ -628,21 +627,6 @@ size_t conn_backlog(const struct conn *c)
 const char *conn_remote(const struct conn *c)
 {
     return c->remote;
-}
-
-const char *conn_local(const struct conn *c)
-{
-    if (!c->local) {
-        struct sockaddr_storage ss = {0};
-        socklen_t size = sizeof ss;
-        char text[128];
-        if (c->fd >= 0) {
-            getsockname(c->fd, (struct sockaddr *)&ss, &size);
-        }
-        net_address_text(&ss, size, text, sizeof text);
-        ((struct conn *)(uintptr_t)c)->local = mem_strdup(text);
-    }
-    return c->local;
 }
 
 struct loop *conn_loop(const struct conn *c)

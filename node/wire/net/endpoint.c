@@ -122,19 +122,6 @@ int endpoint_parse(struct slice text, struct endpoint *ret_endpoint)
     return err;
 }
 
-int endpoint_parse_plain(struct slice text, struct net_address *ret_address)
-{
-    struct endpoint e;
-    int err = endpoint_parse(text, &e);
-    if (err == 0 && e.kind != ENDPOINT_PLAIN) {
-        err = e.kind == ENDPOINT_TLS ? ERR_UNSUPPORTED : ERR_INVALID;
-    }
-    if (err == 0) {
-        *ret_address = e.address;
-    }
-    return err;
-}
-
 const char *endpoint_reason(int err)
 {
     return err == ERR_UNSUPPORTED ? "TLS is not supported"

@@ -185,7 +185,6 @@ struct conn {
     struct net_queue *queue;  /* NULL: the last read emptied the socket */
     uint64_t next_arrival_ms; /* arrival of the next bytes; 0: just now */
     uint64_t waited_ms;
-    char *local;
     char remote[72];
 };
 

@@ -199,7 +199,6 @@ const char *conn_remote(const struct conn *c);
  * without one. */
 void net_address_text(const struct sockaddr_storage *ss, socklen_t size,
                       char *ret_text, size_t room);
-const char *conn_local(const struct conn *c);
 struct loop *conn_loop(const struct conn *c);
 /* Makes a connection from a connected socket, whose descriptor it owns from
  * then on. NULL: out of file descriptors. */
@@ -428,9 +427,6 @@ struct endpoint {
 /* Parses host:port, http://host:port/path or unix:path; without a host it is
  * localhost. ERR_INVALID; ERR_TOO_LARGE: the path of the socket is too long. */
 int endpoint_parse(struct slice text, struct endpoint *ret_endpoint);
-/* The same for callers without TLS: ERR_UNSUPPORTED for an endpoint that needs
- * it. */
-int endpoint_parse_plain(struct slice text, struct net_address *ret_address);
 const char *endpoint_reason(int err); /* an error text for the user */
 /* host:port, [::1]:port, or unix:path. */
 void endpoint_text(const struct net_address *a, char *ret_text, size_t room);

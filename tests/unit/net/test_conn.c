@@ -39,8 +39,7 @@ static void sends_more_than_fits(void **state)
     dial(f, "localhost", listener_port(f->listener));
     assert_int_equal(f->dial_err, 0);
     assert_memory_equal(conn_remote(f->client.conn), "127.0.0.1:", 10);
-    assert_string_equal(conn_local(f->client.conn),
-                        conn_remote(f->served[0].conn));
+    assert_memory_equal(conn_remote(f->served[0].conn), "127.0.0.1:", 10);
     conn_pause(f->client.conn, true);
     f->served[0].to_send = 8 << 20;
     conn_want_flush(f->served[0].conn);
