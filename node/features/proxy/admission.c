@@ -68,7 +68,7 @@ bool proxy_admission_intercept(void *ctx, struct grpc_call *call)
     fair_queue_add(&p->waiting, grpc_call_charge(call)->owner, &w->waiter,
                    loop_now_ms(p->loop));
     grpc_call_hold(call);
-    timer_start(p->retry, ADMIT_RETRY_MS, 0);
+    timer_start(p->retry, 0, 0);
     return true;
 }
 
@@ -77,6 +77,9 @@ void proxy_admission_release(struct proxy *p, struct grpc_call *call)
     if (grpc_call_meter(call)) {
         grpc_call_set_meter(call, NULL);
         memory_count(&p->budget, MEMORY_READS, -PROXY_RESPONSE_BYTES);
+        if (!fair_queue_is_idle(&p->waiting)) {
+            timer_start(p->retry, 0, 0);
+        }
     }
 }
 

@@ -82,9 +82,10 @@ static int calls_ahead_of(struct grpc_call later, struct grpc_call flooding)
     int count = 0;
     for (resumed = &flood[0]; later.is_held; count++) {
         proxy_admission_release(&proxy, resumed);
-        for (resumed = NULL; resumed == NULL;) {
-            uv_run(loop_uv(proxy.loop), UV_RUN_ONCE);
-        }
+        /* A delay would be postponed again and again by further calls. */
+        resumed = NULL;
+        uv_run(loop_uv(proxy.loop), UV_RUN_NOWAIT);
+        assert_non_null(resumed);
     }
     proxy_admission_close(&proxy);
     loop_free(proxy.loop);
