@@ -19,10 +19,9 @@ static inline bool
 api_stream_takes_events(struct api_stream *s,
                         void (*drained)(struct grpc_call *call))
 {
-    size_t queued = grpc_call_queued(s->call);
-    bool is_ample = queued <= ADMIT_TINY_BYTES ||
-                    memory_pressure(s->api->config.budget) == PRESSURE_NONE;
-    if (is_ample && queued <= API_WATCH_QUEUE_BYTES) {
+    bool is_ample = memory_pressure(s->api->config.budget) == PRESSURE_NONE;
+    if (grpc_call_queued(s->call) <=
+        (is_ample ? API_WATCH_QUEUE_BYTES : ADMIT_TINY_BYTES)) {
         return true;
     }
     grpc_call_on_drain(s->call,

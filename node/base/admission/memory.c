@@ -97,9 +97,8 @@ static int64_t memory_requested(const struct memory_budget *b)
                : 0;
 }
 
-/* Not inlined, so that the check for each watch event needs no stack frame. */
-static __attribute__((noinline)) enum memory_pressure
-memory_pressure_of(const struct memory_budget *b, int64_t responses)
+enum memory_pressure memory_pressure_of(const struct memory_budget *b,
+                                        int64_t responses)
 {
     if (b->share == 0 || responses <= memory_reserve(b)) {
         return PRESSURE_NONE;
@@ -115,14 +114,6 @@ memory_pressure_of(const struct memory_budget *b, int64_t responses)
     return available < margin || (is_over_budget && memory_is_strict(b))
                ? PRESSURE_SOFT
                : PRESSURE_NONE;
-}
-
-enum memory_pressure memory_pressure(const struct memory_budget *b)
-{
-    int64_t unread = b ? memory_unread(b) : 0;
-    return unread == 0 || unread <= memory_reserve(b)
-               ? PRESSURE_NONE
-               : memory_pressure_of(b, unread);
 }
 
 bool memory_admits_read(const struct memory_budget *b)

@@ -113,7 +113,16 @@ enum memory_pressure {
     /* Events wait too. This is brief, because it closes connections. */
     PRESSURE_HARD,
 };
-enum memory_pressure memory_pressure(const struct memory_budget *b);
+enum memory_pressure memory_pressure_of(const struct memory_budget *b,
+                                        int64_t responses);
+static inline enum memory_pressure
+memory_pressure(const struct memory_budget *b)
+{
+    uint64_t unread = b ? (uint64_t)memory_unread(b) : 0;
+    return b && unread * ADMIT_RESERVE_DIVISOR > (uint64_t)b->share
+               ? memory_pressure_of(b, (int64_t)unread)
+               : PRESSURE_NONE;
+}
 /* Whether another large read may begin: the unfinished ones are within a share,
  * and would cause no pressure if they were sent now. */
 bool memory_admits_read(const struct memory_budget *b);

@@ -262,15 +262,16 @@ int64_t watch_respond(struct watch_hub *h, struct watch_slot *slot,
     enum memory_pressure pressure = memory_pressure(c->budget);
     bool is_live = b->audience == WATCH_LIVE;
     bool is_spent = b->spent->encoding >= c->work_max;
+    bool is_short = is_spent || pressure != PRESSURE_NONE;
     /* A catch-up pass has few watchers, so each may get a small response. */
-    if (w->stream->blocked || pressure == PRESSURE_HARD ||
-        (is_live && is_spent && rank >= WATCH_FREE_WATCHERS)) {
+    if (w->stream->blocked ||
+        (is_short && (pressure == PRESSURE_HARD ||
+                      (is_live && is_spent && rank >= WATCH_FREE_WATCHERS)))) {
         int64_t first = b->events[b->pairs[slot->first - 1].event].mod_revision;
         slot->first = 0;
         return first;
     }
     bool is_single = slot->first == slot->last;
-    bool is_short = is_spent || pressure != PRESSURE_NONE;
     uint64_t bytes_max =
         is_spent ? WATCH_FREE_BYTES : WATCH_SHORT_RESPONSE_BYTES;
     int64_t next = is_short || !is_single
