@@ -362,6 +362,19 @@ static void api_auth_compared(struct password_job *s)
     }
 }
 
+/* Logins are charged to their address, which other tenants may share. */
+static bool api_auth_has_many_logins(const struct api *a, uint64_t owner)
+{
+    const struct list *waits = fair_queue_of(
+                          &a->scheduler->queues[QUEUE_HASHER], owner),
+                      *it = waits;
+    int count = 0;
+    while (waits && count < ADMIT_CROWD_SLOTS && (it = it->next) != waits) {
+        count++;
+    }
+    return count == ADMIT_CROWD_SLOTS && limits_exist(a->limits);
+}
+
 /* No password contains a zero byte; as a C string it would be compared only up
  * to there. */
 static void api_auth_compare(struct api_call *c)
@@ -379,7 +392,12 @@ static void api_auth_compare(struct api_call *c)
                                (const char *)hash.data);
     l->job.done = api_auth_compared;
     /* Logins take turns by user, since many users may share an address. */
-    api_auth_start(&l->job, table_hash(l->job.name));
+    uint64_t owner = table_hash(l->job.name);
+    if (api_auth_has_many_logins(c->api, owner)) {
+        api_fail(c->call, API_TOO_MANY_REQUESTS);
+    } else {
+        api_auth_start(&l->job, owner);
+    }
 }
 
 void api_auth_authenticate(struct grpc_call *call, struct slice message)

@@ -26,6 +26,8 @@ enum memory_kind {
     MEMORY_STORE,         /* changes that are not flushed */
     /* The part of MEMORY_OUTPUT that has left its call for an HTTP client. */
     MEMORY_HTTP_OUTPUT,
+    /* The part of MEMORY_CONNECTIONS whose HTTP requests have no call yet. */
+    MEMORY_HTTP_QUEUED,
     MEMORY_KINDS,
 };
 

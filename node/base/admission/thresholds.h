@@ -60,12 +60,13 @@ enum {
     ADMIT_LIGHT_DIVISOR = 64,
     /* Budgets shrink by this factor while several tenants use theirs up. */
     ADMIT_CROWDED_DIVISOR = 16,
-    /* Under pressure, this many watchers can each hold a batch of events. */
-    ADMIT_BATCH_DIVISOR = 1024,
 
     /* ---- slots ---- */
     /* Keeps the hashing threads busy. A started hash cannot be canceled. */
     ADMIT_HASHER_SLOTS = 4,
+    /* The most clients of one kind that a short resource is divided among:
+       watchers with a batch of events, or the logins of a user. */
+    ADMIT_CROWD_SLOTS = 1000,
     /* Each forwarded lease request takes a connection to the leader. */
     ADMIT_FORWARD_SLOTS = 256,
     /* Each query takes a connection to every other member. */

@@ -85,6 +85,7 @@ struct gateway_call {
     bool is_body_complete;
     struct waiter waiter;
     struct memory_holder kept_body; /* see gateway_keep_body() */
+    struct memory_holder queued;    /* see key_queue_wait() */
     uint64_t client;   /* gateway_hash_client(); 0: not computed yet */
     uint64_t pass_ns;  /* the pass that converted the last message */
     int open_watches;  /* /v3/watch: created and not canceled */

@@ -1263,6 +1263,30 @@ static void a_connection_keeps_its_owner_when_auth_is_off_and_on(void **state)
     conn->release(conn);
 }
 
+/* Their memory is charged to the address, which other users may share. */
+static void among_tenants_the_waiting_logins_of_a_user_are_limited(void **state)
+{
+    enum { COUNT = 1002 };
+    static struct grpc_call logins[COUNT];
+    Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
+    Pblim__SetRequest quota = PBLIM__SET_REQUEST__INIT;
+    char root[] = "root", quiet[] = "quiet";
+    budget.share = 64 << 20;
+    quota.prefix = data_of("q");
+    quota.max_keys = 1;
+    change_auth("/cofre.Limits/Set", &quota);
+    enable_root_and_quiet();
+    for (int i = 0; i < COUNT; i++) {
+        login.name = login.password = i < COUNT - 1 ? root : quiet;
+        send_from(&logins[i], "a", "/etcdserverpb.Auth/Authenticate", &login);
+    }
+    confirm_reads(0);
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(logins[i].finished, i == COUNT - 2);
+        call_end(&logins[i]);
+    }
+}
+
 static void logins_take_turns_by_user_and_end_with_their_calls(void **state)
 {
     Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
@@ -1388,6 +1412,7 @@ int main(void)
         TEST(txns_with_many_operations_are_decoded_in_turns),
         TEST(logins_take_turns_by_user_and_end_with_their_calls),
         TEST(a_connection_keeps_its_owner_when_auth_is_off_and_on),
+        TEST(among_tenants_the_waiting_logins_of_a_user_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
