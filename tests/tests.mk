@@ -306,10 +306,11 @@ $(BUILD)/bench/client $(BUILD)/parity:
 	    go vet -trimpath -gcflags=all=-dwarf=false . && go build -trimpath -gcflags=all=-dwarf=false -o ../$(@F) .
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
+$(BUILD)/bench/delay: $(BUILD)/rel/libbase.a
 $(BUILD)/bench/floor: $(BUILD)/rel/tests/bench/floor_peers.o
 $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o
 	$(call link,rel,-lnghttp2)
-bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor body load gap free_port) $(BENCH_METERED)
+bench: all $(FAULT_PROGRAMS) $(addprefix $(BUILD)/bench/,client floor delay body load gap free_port) $(BENCH_METERED)
 	@BUILD=$(abspath $(BUILD)) tests/bench/bench.sh $(BENCH)
 # Counts the instructions of a put, a get and a watch event, and compares them with the recorded ones.
 $(BUILD)/instructions/cofre: private WRAPPED := clock_gettime getrusage

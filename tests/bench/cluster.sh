@@ -5,6 +5,7 @@
 
 # members NAME BINARY [FLAG...]: starts three members, or $count, on all cores. Sets
 # ports[], peers[], flags[] and pids_of[]. Their URLs have the scheme $scheme, or http.
+# $link_us delays the links to $peer_host, and $sync_ms the disks.
 members() {
     local i cluster='' last=$((${count:-3} - 1))
     ports=() peers=() pids_of=() flags=("${@:3}")
@@ -12,13 +13,19 @@ members() {
         ports+=("$(free_port)") peers+=("$(free_port)")
         cluster+="${cluster:+,}$1$i=${scheme:-http}://${peer_host:-127.0.0.1}:${peers[i]}"
     done
-    initial=$cluster
+    initial=$cluster relay=()
+    if [[ -n ${link_us:-} ]]; then
+        "$BUILD/bench/delay" "$link_us" "${peers[@]}" &
+        relay=($!) pids+=($!)
+    fi
     for ((i = 0; i <= last; i++)); do member "$1" "$2" "$i"; done
     for ((i = 0; i <= last; i++)); do wait_healthy "${scheme:-http}://127.0.0.1:${ports[i]}"; done
 }
 
 wrapper() { # I COMMAND...: runs member I; a part of the benchmark may replace this function
-    exec "${@:2}"
+    [[ -n ${sync_ms:-} ]] || exec "${@:2}"
+    echo "$sync_ms" >"$work/delay.$1"
+    exec "$BUILD/faults/slow_disk" "$work/delay.$1" "${@:2}"
 }
 
 member() { # NAME BINARY I: starts it, or again
@@ -33,13 +40,14 @@ member() { # NAME BINARY I: starts it, or again
 }
 
 members_end() {
-    end "${pids_of[@]}"
+    end "${pids_of[@]}" "${relay[@]}"
+    relay=()
 }
 
 leader_of() {
     local i status
     for i in "${!ports[@]}"; do
-        status=$(ctl "127.0.0.1:${ports[i]}" endpoint status -w json 2>/dev/null) || continue
+        status=$(ctl "${scheme:-http}://127.0.0.1:${ports[i]}" endpoint status -w json 2>/dev/null) || continue
         if [ "$(sed 's/.*"member_id":\([0-9]*\).*/\1/' <<<"$status")" = \
             "$(sed 's/.*"leader":\([0-9]*\).*/\1/' <<<"$status")" ]; then
             echo "$i"

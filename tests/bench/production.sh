@@ -1,20 +1,38 @@
 # The usual deployment: three members with TLS for clients and peers, under the steady
 # writes of a Kubernetes cluster (client/kubernetes.go). Servers and load share all cores.
+# OTHERS="NAME=BINARY..." adds servers to the comparison, such as an earlier release.
 # shellcheck shell=bash disable=SC2154 # set by those who source it
-RATES=${RATES:-0 100 1000 10000 12000} ROUNDS=${ROUNDS:-3} DURATION=${DURATION:-6}
+ROUNDS=${ROUNDS:-5} DURATION=${DURATION:-4}
 
-# Appends a line for each rate to $work/production.
+# Appends a line to $work/production.
+production_measure() { # LABEL "PORT..." RATE [FLAG...]
+    local result urls
+    # shellcheck disable=SC2086 # a word for each port
+    urls=$(printf ",${scheme:-http}://127.0.0.1:%s" $2)
+    result=$("$BUILD/bench/client" -rate "$3" -seconds "$DURATION" "${@:4}" \
+        -pid "$(IFS=, && echo "${pids_of[*]}")" "${urls#,}" kubernetes)
+    echo "$1: $result" >>"$work/production"
+}
+
+# Stops after the first rate at which an event is older than a second.
 production_rates() { # NAME [FLAG...]
-    local rate result urls
-    urls=$(printf ",${scheme:-http}://127.0.0.1:%s" "${ports[@]}")
-    for rate in $RATES; do
-        result=$("$BUILD/bench/client" -rate "$rate" -seconds "$DURATION" "${@:2}" \
-            -pid "$(IFS=, && echo "${pids_of[*]}")" "${urls#,}" kubernetes)
-        echo "$1 $rate $result" >>"$work/production"
+    local rate
+    for rate in $rates; do
+        production_measure "$1 ${place:-}at $rate/s" "${ports[*]}" "$rate" "${@:2}"
+        [[ ! $(tail -n 1 "$work/production") =~ oldest=[0-9]{4} ]] || break
     done
 }
 
-production_baseline() {
+production_paths() { # NAME [FLAG...]
+    local lead=0 role
+    [[ $1 == baseline ]] || until_leader
+    for role in "leader:${ports[lead]}" "follower:${ports[(lead + 1) % 3]}"; do
+        production_measure "$1 write, ${role%:*}" "${role#*:}" 100 "${@:2}"
+        [[ $1 == baseline ]] || production_measure "$1 read, ${role%:*}" "${role#*:}" 100 -reads
+    done
+}
+
+production_baseline() { # MEASUREMENT
     local i peer
     ports=() pids_of=() peer=$(free_port)
     for i in 0 1 2; do
@@ -23,41 +41,59 @@ production_baseline() {
         pids_of+=($!) pids+=($!)
         sleep 0.3
     done
-    production_rates baseline -baseline
+    "$1" baseline -baseline
     members_end
 }
 
-production_server() { # NAME BINARY
+production_server() { # MEASUREMENT NAME BINARY
     local scheme=https
-    members "$1" "$2" --peer-auto-tls --cert-file "$work/server.pem" --key-file "$work/server.key"
+    members "$2" "$3" --peer-auto-tls --cert-file "$work/server.pem" --key-file "$work/server.key"
     "$BUILD/bench/objects" "https://127.0.0.1:${ports[0]}" "${pids_of[0]}" fill 5000
     pid=${pids_of[0]} settle
-    production_rates "$1"
+    "$1" "$2"
     members_end
-    rm -rf "${work:?}/$1-$$-"*
+    rm -rf "${work:?}/$2-$$-"*
 }
 
 # Prints the median of each figure. The servers take turns, so that each gets some of the
 # machine's slow minutes.
-production() { # [ETCD]
-    local round name rate figure
+production_compare() { # MEASUREMENT [ETCD]
+    local round server label figure count
+    : >"$work/production"
     tls_certificates
     unpack_objects
     for ((round = 0; round < ROUNDS; round++)); do
-        production_server cofre "${COFRE:-$BUILD/cofre}"
-        [[ -z $1 ]] || production_server etcd "$1"
-        [[ -z $1 ]] || production_baseline
+        for server in "cofre=${COFRE:-$BUILD/cofre}" ${OTHERS:-} ${2:+"etcd=$2"}; do
+            production_server "$1" "${server%%=*}" "${server#*=}"
+        done
+        [[ -z $2 || -n ${place:-} ]] || rates=${baseline_rates:-} production_baseline "$1"
     done
-    printf '\n%-26s' 'three members with TLS'
-    printf ' %10s' 'writes/s' cores 'p50 ms' 'p99 ms' 'oldest ms' MiB
-    for rate in $RATES; do
-        for name in cofre ${1:+etcd baseline}; do
-            printf '\n%-26s' "$name at $rate/s:"
-            for figure in rate cores p50 p99 oldest mib; do
-                printf ' %10s' "$(sed -nE "s/^$name $rate (.* )?$figure=([0-9.]+).*/\\2/p" "$work/production" |
-                    sort -n | sed -n "$(((ROUNDS + 1) / 2))p")"
-            done
+    printf '\n%-34s' 'three members with TLS'
+    printf ' %9s' 'per s' cores 'p50 ms' 'p99 ms' 'oldest ms' MiB 'late ms'
+    awk -F: '!seen[$1]++ {print $1}' "$work/production" | while read -r label; do
+        count=$(grep -c "^$label:" "$work/production")
+        # A run that has not reached this rate counts as the worst.
+        ((2 * count > ROUNDS)) || continue
+        printf '\n%-34s' "$label:"
+        for figure in rate cores p50 p99 oldest mib late; do
+            printf ' %9s' "$(sed -nE "s|^$label:.* $figure=([0-9.]+).*|\\1|p" "$work/production" |
+                sort -n | sed -n "$(((ROUNDS + 1) / 2))p")"
         done
     done
     echo
+}
+
+production() { # [ETCD]
+    local rates=${RATES:-0 100 300 600 1000 2000 4000 8000 12000 16000 24000}
+    baseline_rates=${RATES:-100 300 600 1000} production_compare production_rates "$1"
+}
+
+# One request at a time, through the leader and through a follower.
+paths() { production_compare production_paths "$1"; }
+
+# The members are 1 ms of round trip apart, and each sync takes another 2 ms.
+cloud() { # [ETCD]
+    # shellcheck disable=SC2034 # members() reads the last three
+    local rates=${RATES:-100 1000} place='in a cloud ' peer_host=127.0.0.2 link_us=500 sync_ms=2
+    production_compare production_rates "$1"
 }

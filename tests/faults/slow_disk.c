@@ -47,8 +47,9 @@ static void *supervise(void *unused)
             }
             continue;
         }
-        for (int ms = 0; ms < read_delay_ms(); ms += STEP_MS) {
-            usleep(STEP_MS * 1000);
+        for (int ms = 0, left; (left = read_delay_ms() - ms) > 0;
+             ms += STEP_MS) {
+            usleep((left < STEP_MS ? left : STEP_MS) * 1000);
         }
         struct seccomp_notif_resp answer = {
             .id = call.id, .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};

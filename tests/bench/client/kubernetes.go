@@ -113,6 +113,14 @@ func (o *object) update(client *clientv3.Client, now time.Time) {
 	o.revision = response.Header.Revision
 }
 
+func (o *object) read(client *clientv3.Client) {
+	response, err := client.Get(ctx, o.key)
+	must(err)
+	if !*isBaseline && (len(response.Kvs) != 1 || response.Kvs[0].ModRevision != o.revision) {
+		must(errors.New("a get has not returned " + o.key))
+	}
+}
+
 // watchAges records for each event the time since its write began.
 func watchAges(client *clientv3.Client, prefix string, ages *durations) {
 	responses := client.Watch(clientv3.WithRequireLeader(ctx), prefix,
@@ -146,11 +154,11 @@ func serverUse() (cpu time.Duration, kib float64) {
 
 // arrive runs request at random, independent times, -rate times a second on average, and returns
 // when all have ended. It does not wait in between, so a stalled server gets all that were due.
-func arrive(seconds float64, request func()) {
+func arrive(seconds float64, request func(due time.Time)) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	began := time.Now()
-	for due := 0.0; ; requests.Go(request) {
+	for due := 0.0; ; {
 		due = min(seconds, due + rand.ExpFloat64() / *rate)
 		// Go's own timers would round the pause up to a millisecond.
 		if pause := time.Duration(due*1e9) - time.Since(began); pause > 0 {
@@ -161,22 +169,25 @@ func arrive(seconds float64, request func()) {
 		if due == seconds {
 			return
 		}
+		at := began.Add(time.Duration(due * 1e9))
+		requests.Go(func() { request(at) })
 	}
 }
 
 // kubernetes acts as one API server for each of the comma-separated URLs. They update the leases
-// and pods that `objects fill` has written, and each of them watches both kinds.
+// and pods that `objects fill` has written, and each of them watches both kinds. Latency is measured
+// from the scheduled start, and `late` is the part of it before the request is made.
 func kubernetes() string {
 	var servers []*clientv3.Client
 	var objects [][]*object
-	var latencies, ages durations
+	var latencies, delays, ages durations
 	// A heap that grows during the measurement would spend the generator's time on page faults.
 	debug.SetGCPercent(100)
 	for url = range strings.SplitSeq(url, ",") {
 		servers = append(servers, connect())
 	}
 	watchers := len(servers)
-	if *isBaseline {
+	if *isBaseline || *reads {
 		watchers = 0
 	}
 	for _, kind := range kinds {
@@ -187,13 +198,19 @@ func kubernetes() string {
 	}
 	run := func(seconds float64) (took time.Duration) {
 		began := time.Now()
-		arrive(seconds, func() {
-			of, now := objects[0], time.Now()
+		arrive(seconds, func(due time.Time) {
+			delays.add(time.Since(due))
+			of := objects[0]
 			if rand.Float64() > kinds[0].share {
 				of = objects[1]
 			}
-			of[rand.IntN(len(of))].update(servers[rand.IntN(len(servers))], now)
-			latencies.add(time.Since(now))
+			o, server := of[rand.IntN(len(of))], servers[rand.IntN(len(servers))]
+			if *reads {
+				o.read(server)
+			} else {
+				o.update(server, due)
+			}
+			latencies.add(time.Since(due))
 		})
 		took = time.Since(began)
 		for ages.count() < watchers*latencies.count() {
@@ -206,6 +223,7 @@ func kubernetes() string {
 	}
 	run(1) // lets the generator's heap and the windows of its connections grow
 	latencies.reset()
+	delays.reset()
 	ages.reset()
 
 	cpuBefore, peakKiB := serverUse()
@@ -218,9 +236,9 @@ func kubernetes() string {
 			peakKiB = max(peakKiB, kib)
 		case took := <-done:
 			cpu, _ := serverUse()
-			return fmt.Sprintf("rate=%.0f cores=%.4f p50=%.3f p99=%.3f oldest=%.1f mib=%.1f",
+			return fmt.Sprintf("rate=%.0f cores=%.4f p50=%.3f p99=%.3f oldest=%.1f mib=%.1f late=%.3f",
 				float64(latencies.count())/took.Seconds(), (cpu-cpuBefore).Seconds()/took.Seconds(),
-				latencies.ms(50), latencies.ms(99), ages.ms(100), peakKiB/1024)
+				latencies.ms(50), latencies.ms(99), ages.ms(100), peakKiB/1024, delays.ms(50))
 		}
 	}
 }

@@ -37,6 +37,7 @@ var (
 	isBaseline  = flag.Bool("baseline", false, "the server has no store, so its responses are empty")
 	serverPIDs  = flag.String("pid", "", "the server's process; for kubernetes, several with commas")
 	rate        = flag.Float64("rate", 1000, "writes per second of kubernetes")
+	reads       = flag.Bool("reads", false, "kubernetes gets its objects instead of updating them")
 	seconds     = flag.Float64("seconds", 10, "duration of kubernetes")
 
 	url   string
