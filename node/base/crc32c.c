@@ -196,6 +196,42 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size)
     return ~crc32c_by_table(crc, data, size);
 }
 
+/* The product of two polynomials, modulo POLYNOMIAL. */
+static uint32_t crc32c_multiply(uint32_t a, uint32_t b)
+{
+    uint32_t product = 0;
+    for (; a; a <<= 1) {
+        product ^= b & -(a >> 31);
+        b = b >> 1 ^ (POLYNOMIAL & -(b & 1));
+    }
+    return product;
+}
+
+/* Multiplying by [i][n] appends n * 256^i zero bytes to a checksum. */
+static uint32_t zero_factors[4][256];
+
+__attribute__((constructor)) static void crc32c_fill_zero_factors(void)
+{
+    const uint32_t one = 1u << 31;
+    uint32_t step = one >> 8;
+    for (int i = 0; i < 4; i++) {
+        uint32_t factor = one;
+        for (int n = 0; n < 256; n++) {
+            zero_factors[i][n] = factor;
+            factor = crc32c_multiply(step, factor);
+        }
+        step = factor;
+    }
+}
+
+uint32_t crc32c_combine(uint32_t first, uint32_t second, uint32_t second_size)
+{
+    for (int i = 0; second_size; i++, second_size >>= 8) {
+        first = crc32c_multiply(zero_factors[i][second_size & 0xff], first);
+    }
+    return first ^ second;
+}
+
 /* A CRC is linear, so the difference is the checksum of the error alone. When
  * the register is run backwards to the wrong byte, only that error is left. */
 void crc32c_correct_byte(uint32_t difference, uint8_t *data, size_t size)

@@ -11,6 +11,8 @@
 #include "base/slice.h"
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t size);
+/* The checksum of two pieces in a row, from the checksums of each. */
+uint32_t crc32c_combine(uint32_t first, uint32_t second, uint32_t second_size);
 /* XOR of the checksums of both. For short slices this takes half the time of
  * two calls. */
 uint32_t crc32c_of_two(struct slice a, struct slice b);

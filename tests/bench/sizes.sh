@@ -27,13 +27,16 @@ sizes_end() { # NAME LABEL
 }
 
 sizes() { # name binary
-    local port peer row count bytes
+    local port peer row count bytes ticks
     port=$(free_port) peer=$(free_port)
     unpack_objects
     sizes_start "$@"
     taskset -c 1 "$BUILD/bench/objects" "127.0.0.1:$port" "$pid" fill 20000
     settle
     taskset -c 1 "$BUILD/bench/objects" "127.0.0.1:$port" "$pid" list "$1 list of 1000 pods"
+    ticks=$(cpu_ticks "$pid")
+    for _ in {1..10}; do ctl "127.0.0.1:$port" endpoint hashkv >/dev/null; done
+    figure_row "$1 CPU for HashKV:" $((($(cpu_ticks "$pid") - ticks) * 100)) "$(getconf CLK_TCK)" ms
     sizes_end "$1" 'Kubernetes objects'
     for row in 100000:20 100000:256 10000:4200; do
         count=${row%:*} bytes=${row#*:}

@@ -5,20 +5,34 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "base/crc32c.h"
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/varint.h"
+
+enum { CRC_FRAME_SIZE = 12 }; /* magic number 4 | length 4 | CRC 4 */
+
+/* The encoding before the length of the value. */
+static struct slice mvcc_before_value(const struct mvcc_kv *kv)
+{
+    return slice_of(kv->encoded.data,
+                    (size_t)(kv->value.data - kv->encoded.data) -
+                        varint_size(kv->value.size));
+}
+
+static struct slice mvcc_after_value(const struct mvcc_kv *kv)
+{
+    return slice_from(kv->encoded, (size_t)(kv->value.data - kv->encoded.data) +
+                                       kv->value.size);
+}
 
 /* Encodes `kv` into `to` with a value of `size` bytes, which the caller then
  * writes to the returned address. */
 static uint8_t *mvcc_replace_value(struct mvcc_kv *kv, size_t size,
                                    struct buf *to)
 {
-    size_t head = (size_t)(kv->value.data - kv->encoded.data) -
-                  varint_size(kv->value.size);
-    struct slice tail =
-        slice_from(kv->encoded, (size_t)(kv->value.data - kv->encoded.data) +
-                                    kv->value.size);
+    size_t head = mvcc_before_value(kv).size;
+    struct slice tail = mvcc_after_value(kv);
     size_t total = head + varint_size(size) + size + tail.size;
     to->size = 0;
     to->max = SIZE_MAX;
@@ -164,6 +178,43 @@ int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
     return 0;
 }
 
+static bool mvcc_has_crc_frame(const struct mvcc_stored *s)
+{
+    struct slice v = s->kv.value;
+    return s->is_compressed && v.size > CRC_FRAME_SIZE &&
+           get_le32(v.data + v.size - CRC_FRAME_SIZE) ==
+               ZSTD_MAGIC_SKIPPABLE_START &&
+           ZSTD_findFrameCompressedSize(v.data, v.size) ==
+               v.size - CRC_FRAME_SIZE;
+}
+
+int mvcc_add_to_crc(MDB_txn *txn, const struct mvcc_tables *t,
+                    const struct mvcc_stored *s, struct buf *scratch,
+                    uint32_t *crc)
+{
+    /* A value whose dictionary is lost must not pass as intact. */
+    uint32_t id = mvcc_dictionary_of(s);
+    if (!mvcc_has_crc_frame(s) ||
+        (id && !mvcc_expander_find(mvcc_expander_of_thread(), txn, t, id))) {
+        struct mvcc_kv kv;
+        int err = mvcc_expand(txn, t, s, scratch, &kv);
+        *crc = err ? *crc : crc32c(*crc, kv.encoded.data, kv.encoded.size);
+        return err;
+    }
+    struct slice head = mvcc_before_value(&s->kv),
+                 tail = mvcc_after_value(&s->kv);
+    uint32_t size = (uint32_t)mvcc_value_size_of(s);
+    uint8_t length[VARINT_SIZE_MAX];
+    varint_put(length, size);
+    *crc = crc32c(*crc, head.data, head.size);
+    *crc = crc32c(*crc, length, varint_size(size));
+    *crc = crc32c_combine(
+        *crc, get_le32(s->kv.value.data + s->kv.value.size - sizeof *crc),
+        size);
+    *crc = crc32c(*crc, tail.data, tail.size);
+    return 0;
+}
+
 /* ---- writing ---- */
 
 bool mvcc_may_compress(struct slice value)
@@ -208,7 +259,7 @@ void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
         mvcc_compressor_start(c);
     }
     size_t most = ZSTD_compressBound(value.size);
-    buf_reserve(&c->frame, most);
+    buf_reserve(&c->frame, most + CRC_FRAME_SIZE);
     size_t size =
         ZSTD_compress2(c->zstd, c->frame.data, most, value.data, value.size);
     if (!ZSTD_isError(size) && !mvcc_compress_gains(value.size, size)) {
@@ -221,6 +272,13 @@ void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
     s->is_compressed = mvcc_compress_gains(value.size, size);
     compress_rule_note(c->rule, value.size,
                        s->is_compressed ? size : value.size, MVCC_GAIN_DIVISOR);
+    if (s->is_compressed && value.size >= MVCC_CRC_FRAME_VALUE_MIN) {
+        uint8_t *frame = c->frame.data + size;
+        put_le32(frame, ZSTD_MAGIC_SKIPPABLE_START);
+        put_le32(frame + 4, sizeof(uint32_t));
+        put_le32(frame + 8, crc32c(0, value.data, value.size));
+        size += CRC_FRAME_SIZE;
+    }
     if (s->is_compressed) {
         memcpy(mvcc_replace_value(&s->kv, size, &c->record), c->frame.data,
                size);

@@ -4,6 +4,9 @@
  * and fast. Each member trains its own (train.h), so compressed bytes are never
  * hashed, compared or sent.
  *
+ * The frame of a large value may be followed by a skippable frame, which zstd
+ * ignores, with the CRC-32C of the plain value. HashKV then need not expand it.
+ *
  * Dictionaries are rows of KVDB_STATE, and never change. A frame names its
  * dictionary by id; new values use the one with the highest. Each is stored
  * twice, because all its records would be lost with it.
@@ -24,6 +27,8 @@ enum {
     /* Other values stay plain. The maximum bounds what a read allocates. */
     MVCC_COMPRESS_SIZE_MIN = 64,
     MVCC_COMPRESS_SIZE_MAX = 16 << 20,
+    /* From this size on, the frame with the CRC adds at most 1.2%. */
+    MVCC_CRC_FRAME_VALUE_MIN = 1024,
     /* A negative level omits the Huffman coding of literals. Kubernetes objects
      * get a seventh larger, and lists of them a seventh faster. */
     MVCC_COMPRESS_LEVEL = -1,
@@ -55,6 +60,10 @@ int mvcc_expand(MDB_txn *txn, const struct mvcc_tables *t,
 
 /* The same with only the sizes of value and encoded. */
 struct mvcc_kv mvcc_expand_sizes(const struct mvcc_stored *s);
+/* Continues *crc over the encoding of the plain KeyValue. ERR_CORRUPT. */
+int mvcc_add_to_crc(MDB_txn *txn, const struct mvcc_tables *t,
+                    const struct mvcc_stored *s, struct buf *scratch,
+                    uint32_t *crc);
 
 /* ---- dictionaries ---- */
 

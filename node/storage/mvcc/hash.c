@@ -116,7 +116,6 @@ static int is_visible(struct mvcc_hash_job *h, const struct mvcc_stored *s,
 static int hash_record(struct mvcc_hash_job *h, size_t *bytes)
 {
     struct mvcc_stored s;
-    struct mvcc_kv kv;
     int err = mvcc_records_read(&h->records, &s);
     if (err != 0) {
         return err;
@@ -128,16 +127,12 @@ static int hash_record(struct mvcc_hash_job *h, size_t *bytes)
     if (err || !hashed) {
         return err;
     }
-    err = mvcc_expand(h->txn, &h->tables, &s, &h->expanded, &kv);
-    if (err == 0) {
-        uint8_t key[MVCC_SNAPSHOT_TOMBSTONE_SIZE];
-        size_t size =
-            mvcc_snapshot_rev_encode(s.rev.main, s.rev.sub, s.tombstone, key);
-        h->crc = crc32c(h->crc, key, size);
-        h->crc = crc32c(h->crc, kv.encoded.data, kv.encoded.size);
-        *bytes += kv.encoded.size;
-    }
-    return err;
+    uint8_t key[MVCC_SNAPSHOT_TOMBSTONE_SIZE];
+    size_t size =
+        mvcc_snapshot_rev_encode(s.rev.main, s.rev.sub, s.tombstone, key);
+    h->crc = crc32c(h->crc, key, size);
+    *bytes += mvcc_plain_bytes(&s);
+    return mvcc_add_to_crc(h->txn, &h->tables, &s, &h->expanded, &h->crc);
 }
 
 static int hash_records(struct mvcc_hash_job *h)
