@@ -4,6 +4,7 @@
  * The store must have been filled by `load ... ordered`: KEYS keys k%09d with
  * values of VALUE_BYTES, or of SMALL_BYTES for put and get. KIND:
  *   put       puts a key
+ *   text      the same with a value that compresses
  *   get       gets a key, linearizable
  *   range     gets 1,000 keys with their values
  *   keys      gets 1,000 keys without values
@@ -187,6 +188,21 @@ static void send_put(struct slot *s, struct grpc_client_call *c)
     grpc_client_send(c, &put.base);
 }
 
+static void send_text(struct slot *s, struct grpc_client_call *c)
+{
+    char key[KEY_BYTES_MAX], text[2 * SMALL_BYTES];
+    for (int size = 0; size < SMALL_BYTES;) {
+        size += sprintf(
+            text + size,
+            "{\"holderIdentity\":\"node-%u\",\"leaseDurationSeconds\":40},",
+            pick(s, KEYS));
+    }
+    Pb__PutRequest put = PB__PUT_REQUEST__INIT;
+    put.key = key_of(key, "k", pick(s, KEYS));
+    put.value = (ProtobufCBinaryData){SMALL_BYTES, (uint8_t *)text};
+    grpc_client_send(c, &put.base);
+}
+
 static void check_put(struct slot *s, struct slice answer)
 {
     int64_t revision = revision_of(answer);
@@ -301,6 +317,7 @@ static void check_login(struct slot *s, struct slice answer)
 
 static const struct kind kinds[] = {
     {"put", "/etcdserverpb.KV/Put", send_put, check_put},
+    {"text", "/etcdserverpb.KV/Put", send_text, check_put},
     {"get", "/etcdserverpb.KV/Range", send_get, check_get},
     {"range", "/etcdserverpb.KV/Range", send_rows, check_range},
     {"keys", "/etcdserverpb.KV/Range", send_rows, check_keys},

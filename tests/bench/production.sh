@@ -49,7 +49,7 @@ production_server() { # MEASUREMENT NAME BINARY
     local scheme=https
     members "$2" "$3" --peer-auto-tls --cert-file "$work/server.pem" --key-file "$work/server.key"
     "$BUILD/bench/objects" "https://127.0.0.1:${ports[0]}" "${pids_of[0]}" fill 5000
-    pid=${pids_of[0]} settle
+    ctl "https://127.0.0.1:${ports[0]}" endpoint hashkv --cluster >/dev/null # flushes
     "$1" "$2"
     members_end
     rm -rf "${work:?}/$2-$$-"*

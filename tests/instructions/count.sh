@@ -61,6 +61,10 @@ end_phase
 count get 20000 calls get 20000 get 1 128
 count put 30000 calls put 30000 put 1 128
 count event 100000 fanout 200 500 1 event 1
+# The first of these puts end the pause in compression that the random values have caused.
+"$BUILD/bench/calls" "$url" "$pid" text 20000 text 1 128 >/dev/null
+end_phase
+count compressible-put 20000 calls text 20000 text 1 128
 [[ -z ${KEEP:-} ]] || cp "$work"/counts.* "$KEEP"
 
 [[ -z ${RECORD:-} ]] || echo "$toolchain" | cat - "$work/counted" >"$here/recorded.txt"
