@@ -25,6 +25,7 @@
     X(WITNESS_NOT_INFORMED) /* counts the witness before its record */      \
     X(WITNESS_KEPT) /* counts the witness's record in the next term */      \
     X(READ_ALONE) /* serves reads without asking a majority */             \
+    X(READ_ANY_PAIR) /* takes any follower's read for a majority */         \
     X(READ_BEFORE_TERM) /* reads before an entry of its term committed */   \
     X(READ_UNAPPLIED) /* reads before the read index is applied */          \
     X(SNAPSHOT_OVER_NEWER) /* installs a snapshot older than its state */   \

@@ -237,12 +237,6 @@ static uint64_t replica_callbacks_request_id(void *ctx,
     return id;
 }
 
-static void replica_callbacks_pass_after(void *ctx, uint32_t ms)
-{
-    struct node *n = ctx;
-    timer_start(n->group_timer, ms, 0);
-}
-
 /* ---- callbacks of a member without a store, which applies nothing ---- */
 
 static void replica_callbacks_skip(void *ctx, const struct raft_entry *e,
@@ -278,7 +272,6 @@ void node_replica_callbacks(struct node *n,
         .witness = node_witness_ask,
         .note = replica_callbacks_note,
         .request_id = replica_callbacks_request_id,
-        .pass_after = replica_callbacks_pass_after,
         .ctx = n,
     };
 }

@@ -108,11 +108,6 @@ static void run_on_tick(void *ctx)
     logfile_tick();
 }
 
-/* The pass that follows each timer does the work. */
-static void run_on_group_timer(void *ctx)
-{
-}
-
 static void run_on_flush_timer(void *ctx)
 {
     node_flush_tick(ctx);
@@ -250,7 +245,6 @@ static int run_start(struct node *n)
 {
     n->wal_waker = waker_new(n->loop, on_wal, n);
     n->store.waker = waker_new(n->loop, on_db, n);
-    n->group_timer = timer_new(n->loop, run_on_group_timer, n);
     node_measures_new(n);
     int err = node_read_certificates(n);
     err = err ? err : run_read_auth_token(n);

@@ -201,13 +201,6 @@ static void install(void *ctx, const struct raft_snapshot_meta *meta)
     m->callbacks.install(m->callbacks.ctx, meta);
 }
 
-/* A member makes a pass in most milliseconds anyway. */
-static void pass_after(void *ctx, uint32_t ms)
-{
-    sim_trace(sim_world(), "m%" PRIu32 " holds entries for %" PRIu32 " ms",
-              member_of(ctx)->place, ms);
-}
-
 static void note(void *ctx, bool is_debug, const char *text)
 {
     struct sim_member *m = member_of(ctx);
@@ -271,8 +264,6 @@ static int open_replica(struct sim *s, struct sim_member *m,
     callbacks.may_apply = may_apply;
     callbacks.install = install;
     callbacks.note = note;
-    callbacks.pass_after = pass_after;
-    replica_group_sample_entries = 4u << sim_setting("group sample") % 7;
     return boot_replica(&m->node, log, &rc, &callbacks);
 }
 

@@ -151,7 +151,6 @@ struct raft {
     struct raft_witness_request ready_witness; /* in the last ready */
 
     bool is_apply_paused;
-    bool holds_entries; /* see raft_hold_entries() */
     /* See raft_set_witness_ticks(). */
     uint32_t stall_ticks, probe_ticks, answer_ticks;
     /* Since its start this member has known a leader, or has skipped terms. */
@@ -307,6 +306,8 @@ uint32_t raft_quorum_size(const struct raft *r);
 uint64_t raft_quorum_match(const struct raft *r);
 /* The largest read round that a majority of the voters has confirmed. */
 uint64_t raft_quorum_read(const struct raft *r);
+/* Whether this leader and that member are a majority. */
+bool raft_quorum_with(const struct raft *r, uint64_t id);
 enum raft_vote raft_quorum_vote(const struct raft *r, uint32_t *ret_granted,
                                 uint32_t *ret_rejected);
 bool raft_quorum_active(const struct raft *r);
@@ -331,8 +332,6 @@ void raft_election_witness_voted(struct raft *r);
 void raft_election_renew(struct raft *r);
 
 /* replication.c */
-/* The last entry that may be written and sent. */
-uint64_t raft_last_released(const struct raft *r);
 int raft_replication_propose(struct raft *r, struct raft_entry *entries,
                              uint32_t count);
 /* Here and below, `common` is that of struct raft_conflict. */

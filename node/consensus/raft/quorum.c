@@ -52,6 +52,15 @@ uint64_t raft_quorum_read(const struct raft *r)
     return majority_value(r, values);
 }
 
+bool raft_quorum_with(const struct raft *r, uint64_t id)
+{
+    uint64_t values[RAFT_MEMBERS_MAX];
+    for (uint32_t i = 0; i < r->peer_count; i++) {
+        values[i] = r->peers[i].id == r->config.id || r->peers[i].id == id;
+    }
+    return majority_value(r, values) != 0 || HAS_BUG(READ_ANY_PAIR);
+}
+
 enum raft_vote raft_quorum_vote(const struct raft *r, uint32_t *ret_granted,
                                 uint32_t *ret_rejected)
 {

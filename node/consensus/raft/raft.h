@@ -466,9 +466,6 @@ void raft_applied(struct raft *r, uint64_t index);
 /* While paused, raft_ready() returns no committed entries. Those that it has
  * returned and that are not applied yet are returned again afterwards. */
 void raft_pause_apply(struct raft *r, bool is_paused);
-/* While this is set, a leader neither sends its new entries nor returns them
- * for writing, so that they form one group afterwards. */
-void raft_hold_entries(struct raft *r, bool holds);
 
 /*
  * A conf change entry was applied. Call it for a rejected change too, with

@@ -4,6 +4,11 @@
  * which confirms that it still leads. All requests before one raft_ready()
  * share a round. The heartbeats' context is the number of the round, and a
  * response to a later round confirms the earlier ones as well.
+ *
+ * The round only has to show that a majority was still in the leader's term
+ * after the read began: no later leader can then have committed anything before
+ * it. A follower's request that carries the term shows this for the follower.
+ * So if these two members are a majority, the leader responds without a round.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -40,7 +45,7 @@ int raft_read_add(struct raft *r, uint64_t from, uint64_t request,
 static void raft_read_respond(struct raft *r, struct raft_read *rd)
 {
     assert(r->role == RAFT_LEADER);
-    assert(rd->round != 0 && rd->index <= r->log.commit);
+    assert(rd->index <= r->log.commit);
     if (rd->from == r->config.id) {
         push_state(r, rd->index, rd->request);
         return;
@@ -92,13 +97,18 @@ void raft_read_confirm(struct raft *r)
     remove_first(r, done);
 }
 
+/* Until an entry of its own term is committed, a leader's commit index may be
+ * lower than that of an earlier leader, whose clients have already seen later
+ * writes. */
+static bool raft_read_knows_commit(const struct raft *r)
+{
+    return r->log.commit >= r->term_first_index || HAS_BUG(READ_BEFORE_TERM);
+}
+
 bool raft_read_flushable(const struct raft *r)
 {
-    /* Until an entry of its own term is committed, a leader's commit index may
-     * be lower than that of an earlier leader, whose clients have already seen
-     * later writes. */
     return r->reads_without_round > 0 && r->role == RAFT_LEADER &&
-           (r->log.commit >= r->term_first_index || HAS_BUG(READ_BEFORE_TERM));
+           raft_read_knows_commit(r);
 }
 
 void raft_read_flush(struct raft *r)
@@ -155,13 +165,22 @@ int raft_read_requested(struct raft *r, struct raft_message *m)
         if (raft_progress_find(r, m->from) == NULL) {
             return ERR_DROPPED;
         }
+        if (m->term == r->term && !r->leaving && raft_read_knows_commit(r) &&
+            raft_quorum_with(r, m->from)) {
+            raft_read_respond(
+                r, &(struct raft_read){.index = r->log.commit,
+                                       .from = m->from,
+                                       .data = bytes_ref(m->entries[0].data)});
+            return 0;
+        }
         int err = raft_read_add(r, m->from, 0, m->entries[0].data);
         if (err == 0) {
             m->entries[0].data = NULL;
         }
         return err;
     }
-    if (r->leader == 0 || r->leader == m->from) {
+    /* etcd panics when it has to forward a request that has a term. */
+    if (r->leader == 0 || r->leader == m->from || m->term != 0) {
         raft_note(r,
                   "%" PRIx64 " no leader at term %" PRIu64
                   "; dropping index reading msg",
@@ -183,6 +202,7 @@ int raft_read_index(struct raft *r, uint64_t request)
     struct raft_message m = {
         .type = RAFT_MSG_READ_INDEX,
         .to = r->leader,
+        .term = r->term,
         .entry_count = 1,
         .entries = mem_zalloc(sizeof *m.entries),
     };

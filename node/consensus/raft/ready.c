@@ -101,8 +101,7 @@ bool raft_has_ready(const struct raft *r)
     return r->flush || r->incoming_new || r->state_count > 0 ||
            r->out[r->filling].count > 0 ||
            r->out_persist[r->filling].count > 0 ||
-           l->persisting < raft_last_released(r) ||
-           appliable(r) > l->applying ||
+           l->persisting < raft_log_last(l) || appliable(r) > l->applying ||
            raft_ready_hard_state_differs(r, &r->ready_hard_state) ||
            raft_read_flushable(r) || r->witness.is_new;
 }
@@ -126,7 +125,7 @@ static void hand_out_entries(struct raft *r, struct raft_ready *ready)
 {
     struct raft_log *l = &r->log;
     assert(l->persisting <= raft_log_last(l));
-    ready->entry_count = raft_last_released(r) - l->persisting;
+    ready->entry_count = raft_log_last(l) - l->persisting;
     if (ready->entry_count) {
         ready->entries = raft_log_at(l, l->persisting + 1);
         l->persisting = raft_log_last(l);

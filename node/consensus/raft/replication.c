@@ -83,18 +83,6 @@ int raft_replication_propose(struct raft *r, struct raft_entry *entries,
     return 0;
 }
 
-void raft_hold_entries(struct raft *r, bool holds)
-{
-    r->flush |= r->holds_entries && !holds;
-    r->holds_entries = holds;
-}
-
-uint64_t raft_last_released(const struct raft *r)
-{
-    return r->holds_entries && r->role == RAFT_LEADER ? r->log.persisting
-                                                      : raft_log_last(&r->log);
-}
-
 /* ---- sending ---- */
 
 uint32_t raft_replication_fitting(const struct raft *r, uint64_t from,
@@ -148,7 +136,7 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
     }
     if (with_entries) {
         m.entry_count =
-            raft_replication_fitting(r, p->next, raft_last_released(r));
+            raft_replication_fitting(r, p->next, raft_log_last(&r->log));
         m.entries = raft_replication_copy(r, p->next, m.entry_count);
     }
     m.lineage = raft_epochs_for(r, p);
@@ -161,7 +149,7 @@ static bool send_append(struct raft *r, struct raft_peer *p, bool with_entries)
 static void flush_peer(struct raft *r, struct raft_peer *p)
 {
     for (;;) {
-        bool has_entries = p->next <= raft_last_released(r);
+        bool has_entries = p->next <= raft_log_last(&r->log);
         bool has_news = has_entries || p->sent_commit < r->log.commit;
         if (p->state == RAFT_SNAPSHOT) {
             return;
@@ -481,7 +469,7 @@ void raft_replication_heartbeat_answered(struct raft *r,
     p->recent_active = true;
     p->silent_ticks = 0;
     p->paused = false;
-    if (p->match < raft_last_released(r) || p->state == RAFT_PROBE) {
+    if (p->match < raft_log_last(&r->log) || p->state == RAFT_PROBE) {
         p->must_send = true;
         r->flush = true;
     }

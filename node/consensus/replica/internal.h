@@ -5,7 +5,6 @@
 #include <jansson.h>
 
 #include "base/idmap.h"
-#include "group.h"
 #include "replica.h"
 
 enum {
@@ -79,7 +78,6 @@ struct replica {
     struct list new_reads; /* reads that are in no batch yet */
     uint64_t next_request; /* number of the last request for a read index */
 
-    struct replica_group group;
     struct replica_stats stats;
     struct list persists; /* struct persist, by sequence */
     uint64_t last_sequence;

@@ -339,22 +339,6 @@ static void handle_ready(struct replica *r)
     entries_free(committed, count);
 }
 
-/* A member alone has no rounds to save, and its log groups the syncs. */
-static void replica_gather_group(struct replica *r)
-{
-    const struct raft_status *now = replica_status(r);
-    uint32_t wait_ms = 0;
-    if (r->callbacks.pass_after && now->role == RAFT_LEADER &&
-        raft_conf(r->raft)->voter_count > 1) {
-        wait_ms = replica_group_step(&r->group, r->now_ms, now->last_index,
-                                     now->commit);
-    }
-    raft_hold_entries(r->raft, wait_ms > 0);
-    if (wait_ms) {
-        r->callbacks.pass_after(r->callbacks.ctx, wait_ms);
-    }
-}
-
 void replica_pass(struct replica *r, uint64_t now_ms)
 {
     r->now_ms = now_ms;
@@ -365,7 +349,6 @@ void replica_pass(struct replica *r, uint64_t now_ms)
     }
     replica_held_release(r);
     replica_reads_begin(r);
-    replica_gather_group(r);
     /* A new leader gets the waiting proposals in the pass that finds it. */
     do {
         while (!r->installing && raft_has_ready(r->raft)) {

@@ -244,9 +244,6 @@ struct replica_callbacks {
     void (*note)(void *ctx, bool is_debug, const char *text);
     /* The request id inside a normal or conf change entry; 0: none. */
     uint64_t (*request_id)(void *ctx, const struct raft_entry *entry);
-    /* Entries wait for their group: call replica_pass() again after this time
-     * at the latest. NULL: entries never wait. */
-    void (*pass_after)(void *ctx, uint32_t ms);
     void *ctx;
 };
 
@@ -359,9 +356,5 @@ struct replica_stats {
     uint64_t reads_slow;       /* repeated requests for a read index */
 };
 void replica_get_stats(const struct replica *r, struct replica_stats *ret);
-
-/* The leader chooses the interval of its group commit (group.h) again after so
- * many entries. The simulator lowers it. */
-extern uint64_t replica_group_sample_entries;
 
 #endif

@@ -111,8 +111,7 @@ struct node {
     /* The loop, see run.c and leadership/stop.c. */
     struct pass_hook pass;
     struct timer *tick;
-    struct timer *group_timer; /* see replica_callbacks.pass_after */
-    bool is_started;           /* a signal stops the member in order */
+    bool is_started; /* a signal stops the member in order */
     bool stopping;
     bool restarts; /* the process executes itself again after the stop */
     int exit_status;
