@@ -41,7 +41,7 @@ N=${N:-100000}
 . "$here/production.sh"
 
 if [ "${1:-}" = report ]; then
-    KILLS=${KILLS:-8} "$0" production paths cloud real_more versions small_memory one connections api failover \
+    KILLS=${KILLS:-8} "$0" production paths timeline cloud real_more versions small_memory one connections api failover \
         kubernetes kubernetes_loop sizes tenants | tee "$BUILD/bench/report.txt"
     "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
     exit
@@ -54,7 +54,7 @@ etcd=$(find_etcd || true)
 [ $# -gt 0 ] || set -- real
 for what; do
     case $what in
-    production | paths | cloud) "$what" "$etcd" ;;
+    production | paths | timeline | cloud) "$what" "$etcd" ;;
     real | real_more)
         real_heading "etcd's Go client"
         real_baseline

@@ -97,3 +97,30 @@ cloud() { # [ETCD]
     local rates=${RATES:-100 1000} place='in a cloud ' peer_host=127.0.0.2 link_us=500 sync_ms=2
     production_compare production_rates "$1"
 }
+
+# Transfers of at most 8 bytes only wake another thread.
+production_trace() { # NAME [FLAG...]
+    local lead=0 role at only='(comm ~ "cofre*" || comm == "floor" || comm == "client")'
+    [[ $1 == baseline ]] || until_leader
+    for role in "leader:$lead" "follower:$(((lead + 1) % 3))"; do
+        at=${role#*:}
+        perf record -q -a -o "$work/trace" \
+            -e syscalls:sys_enter_write --filter 'count > 8 && comm == "client"' \
+            -e syscalls:sys_exit_read --filter "ret > 8 && $only" \
+            -e syscalls:sys_exit_recvfrom -e 'syscalls:sys_enter_send*' \
+            -e 'syscalls:sys_enter_pwrite*' -e syscalls:sys_exit_fdatasync \
+            "$BUILD/bench/client" -rate 100 -seconds "$DURATION" "${@:2}" -pid "${pids_of[0]}" \
+            "${scheme:-http}://127.0.0.1:${ports[at]}" kubernetes >"$work/traced"
+        perf script -i "$work/trace" -F pid,time,event |
+            "$here/timeline.py" "$1 steps, ${role%:*}" "${pids_of[at]}" "${pids_of[lead]}" "${pids_of[@]}"
+        echo "$1 traced, ${role%:*}: $(sed -E 's/.*p50=([0-9.]+).*late=/\1 /' "$work/traced")"
+    done
+}
+
+# Where the time of a write goes. It needs perf, and root.
+timeline() {
+    tls_certificates
+    unpack_objects
+    production_server production_trace cofre "$BUILD/cofre"
+    production_baseline production_trace
+}
