@@ -246,6 +246,31 @@ static void mvcc_compressor_start(struct mvcc_compressor *c)
     buf_release(&scratch);
 }
 
+/* Fills c->frame, or leaves it empty if the value does not shrink enough. */
+static void mvcc_compress_value(struct mvcc_compressor *c, struct slice value)
+{
+    size_t most = ZSTD_compressBound(value.size);
+    c->frame.size = 0;
+    buf_reserve(&c->frame, most + CRC_FRAME_SIZE);
+    size_t size =
+        ZSTD_compress2(c->zstd, c->frame.data, most, value.data, value.size);
+    if (!ZSTD_isError(size) && !mvcc_compress_gains(value.size, size)) {
+        size = ZSTD_compressCCtx(c->zstd, c->frame.data, most, value.data,
+                                 value.size, MVCC_COMPRESS_LEVEL_SECOND);
+    }
+    if (ZSTD_isError(size)) {
+        mem_check(NULL); /* only an allocation can fail */
+    }
+    c->frame.size = mvcc_compress_gains(value.size, size) ? size : 0;
+    if (c->frame.size && value.size >= MVCC_LARGE_VALUE_SIZE) {
+        uint8_t *frame = c->frame.data + size;
+        put_le32(frame, ZSTD_MAGIC_SKIPPABLE_START);
+        put_le32(frame + 4, sizeof(uint32_t));
+        put_le32(frame + 8, crc32c(0, value.data, value.size));
+        c->frame.size += CRC_FRAME_SIZE;
+    }
+}
+
 void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
 {
     struct slice value = s->kv.value;
@@ -258,27 +283,15 @@ void mvcc_compress(struct mvcc_compressor *c, struct mvcc_stored *s)
     if (c->zstd == NULL) {
         mvcc_compressor_start(c);
     }
-    size_t most = ZSTD_compressBound(value.size);
-    buf_reserve(&c->frame, most + CRC_FRAME_SIZE);
-    size_t size =
-        ZSTD_compress2(c->zstd, c->frame.data, most, value.data, value.size);
-    if (!ZSTD_isError(size) && !mvcc_compress_gains(value.size, size)) {
-        size = ZSTD_compressCCtx(c->zstd, c->frame.data, most, value.data,
-                                 value.size, MVCC_COMPRESS_LEVEL_SECOND);
+    if (!slice_eq(value, slice_of(c->previous, c->previous_size))) {
+        mvcc_compress_value(c, value);
+        c->previous_size = value.size <= sizeof c->previous ? value.size : 0;
+        memcpy(c->previous, value.data, c->previous_size);
     }
-    if (ZSTD_isError(size)) {
-        mem_check(NULL); /* only an allocation can fail */
-    }
-    s->is_compressed = mvcc_compress_gains(value.size, size);
-    compress_rule_note(c->rule, value.size,
-                       s->is_compressed ? size : value.size, MVCC_GAIN_DIVISOR);
-    if (s->is_compressed && value.size >= MVCC_CRC_FRAME_VALUE_MIN) {
-        uint8_t *frame = c->frame.data + size;
-        put_le32(frame, ZSTD_MAGIC_SKIPPABLE_START);
-        put_le32(frame + 4, sizeof(uint32_t));
-        put_le32(frame + 8, crc32c(0, value.data, value.size));
-        size += CRC_FRAME_SIZE;
-    }
+    size_t size = c->frame.size;
+    s->is_compressed = size > 0;
+    compress_rule_note(c->rule, value.size, size ? size : value.size,
+                       MVCC_GAIN_DIVISOR);
     if (s->is_compressed) {
         memcpy(mvcc_replace_value(&s->kv, size, &c->record), c->frame.data,
                size);

@@ -28,7 +28,7 @@ enum {
     MVCC_COMPRESS_SIZE_MIN = 64,
     MVCC_COMPRESS_SIZE_MAX = 16 << 20,
     /* From this size on, the frame with the CRC adds at most 1.2%. */
-    MVCC_CRC_FRAME_VALUE_MIN = 1024,
+    MVCC_LARGE_VALUE_SIZE = 1024,
     /* A negative level omits the Huffman coding of literals. Kubernetes objects
      * get a seventh larger, and lists of them a seventh faster. */
     MVCC_COMPRESS_LEVEL = -1,
@@ -96,6 +96,10 @@ struct mvcc_compressor {
     ZSTD_CCtx *zstd;
     ZSTD_CDict *dictionary; /* NULL: none */
     struct buf frame, record;
+    /* The small value that `frame` was made from. A repetition reuses the
+     * frame, because setting zstd up costs half as much as a whole put. */
+    uint8_t previous[MVCC_LARGE_VALUE_SIZE];
+    size_t previous_size;
 };
 
 /* False for values of the wrong size, and for those that Kubernetes has
