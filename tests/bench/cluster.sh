@@ -48,7 +48,7 @@ leader_of() {
     local i status
     for i in "${!ports[@]}"; do
         status=$(ctl "${scheme:-http}://127.0.0.1:${ports[i]}" endpoint status -w json 2>/dev/null) || continue
-        if [ "$(sed 's/.*"member_id":\([0-9]*\).*/\1/' <<<"$status")" = \
+        if [ "$(sed 's/.*"member_id":\([0-9]\+\).*/\1/' <<<"$status")" = \
             "$(sed 's/.*"leader":\([0-9]*\).*/\1/' <<<"$status")" ]; then
             echo "$i"
             return
@@ -96,7 +96,7 @@ failover() { # name binary
         until_leader
         next=$(((lead + 1) % 3))
         id=$(ctl "127.0.0.1:${ports[next]}" endpoint status -w json |
-            sed 's/.*"member_id":\([0-9]*\).*/\1/')
+            sed 's/.*"member_id":\([0-9]\+\).*/\1/')
         "$BUILD/bench/gap" "$(all_ports)" 1200 >"$work/gap" &
         prober=$!
         sleep 0.4
