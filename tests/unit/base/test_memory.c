@@ -135,6 +135,20 @@ static void crc32c_of_known_bytes(void **state)
     assert_int_equal(parts, 0xe3069283);
 }
 
+static void crc32c_of_pieces_is_combined(void **state)
+{
+    static uint8_t bytes[20 << 20] = {1, 2, 3, 4, 5, 6, 7};
+    for (uint32_t size = 0; size < sizeof bytes;
+         size = size * 2 + 1 + size % 3) {
+        assert_int_equal(crc32c_combine(crc32c(0, bytes, 3),
+                                        crc32c(0, bytes + 3, size), size),
+                         crc32c(0, bytes, 3 + size));
+    }
+    assert_int_equal(
+        crc32c_combine(7, crc32c(0, bytes, sizeof bytes), sizeof bytes),
+        crc32c(7, bytes, sizeof bytes));
+}
+
 static uint32_t by_bits(uint32_t crc, const uint8_t *p, size_t size)
 {
     crc = ~crc;
@@ -252,6 +266,7 @@ int main(void)
         cmocka_unit_test(ids_that_differ_in_their_high_bits_are_spread),
         cmocka_unit_test(crc32c_of_known_bytes),
         cmocka_unit_test(crc32c_of_any_length),
+        cmocka_unit_test(crc32c_of_pieces_is_combined),
         cmocka_unit_test(mailbox_loses_and_reorders_nothing),
         cmocka_unit_test(bytes_count_their_references),
     };

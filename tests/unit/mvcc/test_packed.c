@@ -6,6 +6,7 @@
 
 #include "fixture.h"
 
+#include "base/crc32c.h"
 #include "base/file.h"
 #include "base/rng.h"
 #include "mvcc/internal.h"
@@ -178,7 +179,7 @@ static void expect_all(struct world *w)
     assert_null(kvdb_damage());
 }
 
-/* The stored sum must be that of the records. */
+/* The stored sum and CRCs must be those of the plain records. */
 static void expect_plain_size(struct fixture *f)
 {
     struct mvcc_records r;
@@ -194,6 +195,16 @@ static void expect_plain_size(struct fixture *f)
                                      &f->m->expanded, &kv),
                          0);
         sum += r.block.is_single ? 0 : kv.encoded.size + 33;
+        uint32_t crc = 7,
+                 plain_crc = crc32c(crc, kv.encoded.data, kv.encoded.size);
+        struct buf scratch = BUF_INIT(SIZE_MAX);
+        assert_int_equal(mvcc_add_to_crc(kvdb_reader(f->db), &f->m->tables, &s,
+                                         &scratch, &crc),
+                         0);
+        assert_int_equal(crc, plain_crc);
+        assert_true(kv.value.size < MVCC_LARGE_VALUE_SIZE ||
+                    scratch.capacity == 0);
+        buf_release(&scratch);
     }
     mvcc_records_close(&r);
     bool has_row = kvdb_get(f->db, KVDB_STATE, slice_str("size"), &row) == 0;
@@ -715,6 +726,30 @@ static void damaged_dictionary_gives_no_wrong_bytes(void **state)
     fixture_close(&f);
 }
 
+static void repeated_values_keep_their_content(void **state)
+{
+    static const uint64_t seeds[] = {1, 1, 2, 1, 3, 3, 1, 4, 1, 4, 4};
+    enum { COUNT = sizeof seeds / sizeof *seeds };
+    static uint8_t values[5][2000];
+    const size_t sizes[] = {0, 300, 300, 300, 2000};
+    struct fixture f;
+    struct mvcc_kv kv;
+    values[2][299] = 1;
+    memcpy(values[3], noise_of(1, 300).data, 300);
+    fixture_new(&f);
+    for (int i = 0; i < COUNT; i++) {
+        put(&f, key_of(i), slice_of(values[seeds[i]], sizes[seeds[i]]));
+    }
+    fixture_flush(&f);
+    for (int i = 0; i < COUNT; i++) {
+        assert_int_equal(mvcc_get(f.m, key_of(i), &kv), 0);
+        assert_true(
+            slice_eq(kv.value, slice_of(values[seeds[i]], sizes[seeds[i]])));
+        assert_int_equal(kv.is_expanded, seeds[i] != 3);
+    }
+    fixture_close(&f);
+}
+
 static size_t checksummed_bytes;
 
 uint32_t __real_crc32c(uint32_t crc, const void *data, size_t size);
@@ -756,6 +791,7 @@ int main(void)
         cmocka_unit_test(conversion_does_not_use_up_the_quota),
         cmocka_unit_test(interrupted_defragmentation_does_not_use_up_the_quota),
         cmocka_unit_test(size_of_a_large_value_is_found_without_reading_it),
+        cmocka_unit_test(repeated_values_keep_their_content),
         cmocka_unit_test(pages_are_nearly_full),
         cmocka_unit_test(compactions_leave_few_free_pages),
         cmocka_unit_test(updates_do_not_use_up_the_quota),
