@@ -43,7 +43,7 @@ N=${N:-100000}
 if [ "${1:-}" = report ]; then
     KILLS=${KILLS:-8} "$0" production paths timeline cloud real_more versions small_memory one connections api failover \
         kubernetes kubernetes_loop sizes tenants | tee "$BUILD/bench/report.txt"
-    "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
+    python3 -B "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
     exit
 fi
 

@@ -2,7 +2,7 @@
 # writes of a Kubernetes cluster (client/kubernetes.go). Servers and load share all cores.
 # OTHERS="NAME=BINARY..." adds servers to the comparison, such as an earlier release.
 # shellcheck shell=bash disable=SC2154 # set by those who source it
-ROUNDS=${ROUNDS:-5} DURATION=${DURATION:-4}
+ROUNDS=${ROUNDS:-5} DURATION=${DURATION:-3}
 
 # Appends a line to $work/production.
 production_measure() { # LABEL "PORT..." RATE [FLAG...]
@@ -23,12 +23,12 @@ production_rates() { # NAME [FLAG...]
     done
 }
 
-production_paths() { # NAME [FLAG...]
-    local lead=0 role
-    [[ $1 == baseline ]] || until_leader
+production_paths() { # NAME
+    local lead role
+    until_leader
     for role in "leader:${ports[lead]}" "follower:${ports[(lead + 1) % 3]}"; do
-        production_measure "$1 write, ${role%:*}" "${role#*:}" 100 "${@:2}"
-        [[ $1 == baseline ]] || production_measure "$1 read, ${role%:*}" "${role#*:}" 100 -reads
+        production_measure "$1 write, ${role%:*}" "${role#*:}" 100
+        production_measure "$1 read, ${role%:*}" "${role#*:}" 100 -reads
     done
 }
 
@@ -49,7 +49,7 @@ production_server() { # MEASUREMENT NAME BINARY
     local scheme=https
     members "$2" "$3" --peer-auto-tls --cert-file "$work/server.pem" --key-file "$work/server.key"
     "$BUILD/bench/objects" "https://127.0.0.1:${ports[0]}" "${pids_of[0]}" fill 5000
-    ctl "https://127.0.0.1:${ports[0]}" endpoint hashkv --cluster >/dev/null # flushes
+    pid=${pids_of[0]} settle
     "$1" "$2"
     members_end
     rm -rf "${work:?}/$2-$$-"*
@@ -66,7 +66,7 @@ production_compare() { # MEASUREMENT [ETCD]
         for server in "cofre=${COFRE:-$BUILD/cofre}" ${OTHERS:-} ${2:+"etcd=$2"}; do
             production_server "$1" "${server%%=*}" "${server#*=}"
         done
-        [[ -z $2 || -n ${place:-} ]] || rates=${baseline_rates:-} production_baseline "$1"
+        [[ -z $2 || -z ${baseline_rates:-} ]] || rates=$baseline_rates production_baseline "$1"
     done
     printf '\n%-34s' 'three members with TLS'
     printf ' %9s' 'per s' cores 'p50 ms' 'p99 ms' 'oldest ms' MiB 'late ms'
@@ -84,7 +84,7 @@ production_compare() { # MEASUREMENT [ETCD]
 }
 
 production() { # [ETCD]
-    local rates=${RATES:-0 100 300 600 1000 2000 4000 8000 12000 16000 24000}
+    local rates=${RATES:-0 100 300 600 1000 2000 3000 4000 12000 14000 16000}
     baseline_rates=${RATES:-100 300 600 1000} production_compare production_rates "$1"
 }
 
@@ -99,7 +99,7 @@ cloud() { # [ETCD]
 }
 
 # Transfers of at most 8 bytes only wake another thread.
-production_trace() { # NAME [FLAG...]
+production_trace() { # NAME write|read [FLAG...]
     local lead=0 role at only='(comm ~ "cofre*" || comm == "floor" || comm == "client")'
     [[ $1 == baseline ]] || until_leader
     for role in "leader:$lead" "follower:$(((lead + 1) % 3))"; do
@@ -109,18 +109,24 @@ production_trace() { # NAME [FLAG...]
             -e syscalls:sys_exit_read --filter "ret > 8 && $only" \
             -e syscalls:sys_exit_recvfrom -e 'syscalls:sys_enter_send*' \
             -e 'syscalls:sys_enter_pwrite*' -e syscalls:sys_exit_fdatasync \
-            "$BUILD/bench/client" -rate 100 -seconds "$DURATION" "${@:2}" -pid "${pids_of[0]}" \
+            "$BUILD/bench/client" -rate 100 -seconds "$DURATION" "${@:3}" -pid "${pids_of[0]}" \
             "${scheme:-http}://127.0.0.1:${ports[at]}" kubernetes >"$work/traced"
+        echo -n "$1 $2 steps, ${role%:*}: "
         perf script -i "$work/trace" -F pid,time,event |
-            "$here/timeline.py" "$1 steps, ${role%:*}" "${pids_of[at]}" "${pids_of[lead]}" "${pids_of[@]}"
-        echo "$1 traced, ${role%:*}: $(sed -E 's/.*p50=([0-9.]+).*late=/\1 /' "$work/traced")"
+            "$here/timeline.py" "$2" "${pids_of[at]}" "${pids_of[lead]}" "${pids_of[@]}"
+        echo "$1 $2 traced, ${role%:*}: $(sed -E 's/.*p50=([0-9.]+).*late=/\1 /' "$work/traced")"
     done
 }
 
-# Where the time of a write goes. It needs perf, and root.
+production_traces() { # NAME [FLAG...]
+    production_trace "$1" write "${@:2}"
+    [[ $1 == baseline ]] || production_trace "$1" read -reads
+}
+
+# Where the time of a request goes. It needs perf, and root.
 timeline() {
     tls_certificates
     unpack_objects
-    production_server production_trace cofre "$BUILD/cofre"
-    production_baseline production_trace
+    production_server production_traces cofre "$BUILD/cofre"
+    production_baseline production_traces
 }

@@ -3,14 +3,18 @@
 
     report.py OUTPUT-OF-THE-RUN PAGE...
 
-A page has each table between `<!-- figures: NAME -->` and `<!-- end -->`.
+A page has each table between `<!-- figures: NAME -->` and `<!-- end -->`. With
+TABLES="NAME...", only those are written. The chart goes next to the first page.
 """
 
 import math
+import os
 import re
 import sys
 from pathlib import Path
 from typing import Callable
+
+import chart
 
 Row = list[str]
 
@@ -23,6 +27,9 @@ class Run:
 
     def __init__(self, text: str) -> None:
         self.lines = [" ".join(line.split()) for line in text.splitlines()]
+
+    def has(self, start: str) -> bool:
+        return any(line.startswith(start) for line in self.lines)
 
     def rest(self, start: str) -> str:
         for line in self.lines:
@@ -162,23 +169,84 @@ def sizes(run: Run) -> list[Row]:
             for count, size in ((100000, 20), (100000, 256), (10000, 4200))
         ),
         row("CPU for a list of 1,000 pods, ms", " list of 1000 pods", CPU, 1000),
+        row("CPU for HashKV of the Kubernetes objects, ms", " CPU for HashKV:"),
     ]
 
 
 # The positions of the numbers in a row of production.sh.
 WRITES, CORES, MEDIAN, TAIL, OLDEST, MEMORY = range(6)
+SERVERS = ("cofre", "etcd")
+
+
+def sustained(run: Run, server: str) -> list[int]:
+    """The rates at which 95% of the writes were made in time, and no event was a second old."""
+    rates = [int(match[1]) for line in run.lines if (match := re.match(rf"{server} at (\d+)/s:", line))]
+    # At low rates, the number of random arrivals varies by more than that.
+    return [
+        rate
+        for rate in rates
+        if run.number(f"{server} at {rate}/s:", OLDEST) < 1000
+        and (rate < 1000 or run.number(f"{server} at {rate}/s:", WRITES) >= 0.95 * rate)
+    ]
 
 
 def production(run: Run) -> list[Row]:
-    def row(rate: int) -> Row:
-        label = f" at {rate}/s:"
-        cores = [run.number(server + label, CORES) for server in ("cofre", "etcd")]
-        loaded = [run.pair(label, at) if rate else "" for at in (WRITES, MEDIAN, TAIL, OLDEST)]
-        cpu = [run.pair(label, CORES), f"{cores[0] / cores[1]:.2f}", run.one("baseline" + label, CORES)]
-        return [f"{rate:,}", loaded[0], *cpu, *loaded[1:], run.pair(label, MEMORY)]
+    def cell(rate: int, position: int) -> str:
+        if rate == 0 and position not in (CORES, MEMORY):
+            return ""
+        return " / ".join(run.one(f"{s} at {rate}/s:", position) if rate in sustained(run, s) else "–" for s in SERVERS)
 
-    head = ["Writes/s", "Completed", "CPU, cores", "Ratio", "Baseline CPU", "p50, ms", "p99, ms", "Oldest event, ms", "Memory, MiB"]
-    return [head, *map(row, (0, 100, 1000, 10000, 12000))]
+    def baseline(start: str) -> Row:
+        return [run.one(start, at) if run.has(start) else "" for at in (MEDIAN, CORES)]
+
+    head = ["Writes/s", "p50, ms", "p99, ms", "Oldest event, ms", "CPU, cores", "Memory, MiB", "Baseline p50", "Baseline CPU"]
+    return [head] + [
+        [f"{rate:,}", *(cell(rate, at) for at in (MEDIAN, TAIL, OLDEST, CORES, MEMORY)), *baseline(f"baseline at {rate}/s:")]
+        for rate in sorted({rate for server in SERVERS for rate in sustained(run, server)})
+    ]
+
+
+def curve(run: Run, server: str) -> list[chart.Point]:
+    starts = {rate: f"{server} at {rate}/s:" for rate in sustained(run, server) if rate}
+    return [(rate, run.number(start, MEDIAN), run.number(start, TAIL)) for rate, start in starts.items()]
+
+
+def cloud(run: Run) -> list[Row]:
+    return [["Writes/s", "p50, ms", "p99, ms", "CPU, cores"]] + [
+        [f"{rate:,}", *(run.pair(f" in a cloud at {rate}/s:", at) for at in (MEDIAN, TAIL, CORES))] for rate in (100, 1000)
+    ]
+
+
+def paths(run: Run) -> list[Row]:
+    return [["p50, ms", "Through the leader", "Through a follower"]] + [
+        [text, *(run.pair(f" {kind}, {role}:", MEDIAN) for role in ("leader", "follower"))]
+        for text, kind in (("Write", "write"), ("Linearizable read", "read"))
+    ]
+
+
+def timeline(run: Run) -> list[Row]:
+    def column(kind: str, role: str) -> Row:
+        steps = [run.number(f"{kind} steps, {role}:", at) for at in range(8)]
+        total, late = (1000 * run.number(f"{kind} traced, {role}:", at) for at in range(2))
+        return [f"{us:,.0f}" if us else "" for us in (late, *steps, total - late - sum(steps), total)]
+
+    labels = [
+        "The generator starts late",
+        "The request reaches the member",
+        "The member decodes it, and sends its first message",
+        "The leader receives and processes that",
+        "A second member receives the entry or heartbeat, and acts on it",
+        "A majority syncs",
+        "The leader learns of the majority",
+        "The follower learns of it, and responds",
+        "The response reaches the client",
+        "The client library, and the rest",
+        "**Total**",
+    ]
+    roles = ("leader", "follower")
+    head = ["Step, µs", *(f"{kind}, {role}" for kind in ("Write", "Baseline", "Read") for role in roles)]
+    columns = [column(kind, role) for kind in ("cofre write", "baseline write", "cofre read") for role in roles]
+    return [head, *map(list, zip(labels, *columns))]
 
 
 def tenants(run: Run) -> list[Row]:
@@ -191,7 +259,7 @@ def tenants(run: Run) -> list[Row]:
 
 def headline(run: Run) -> list[Row]:
     def row(text: str, position: int, unit: str) -> Row:
-        return [text, *(f"{figure} {unit}" for figure in run.both(" at 1000/s:", position))]
+        return [text, *(f"{figure} {unit}" for figure in run.both(" at 300/s:", position))]
 
     return [
         ["Three nodes", "cofre", "etcd 3.7"],
@@ -199,11 +267,12 @@ def headline(run: Run) -> list[Row]:
         row("Memory", MEMORY, "MiB"),
         row("Write latency, median", MEDIAN, "ms"),
         row("Write latency, 99th percentile", TAIL, "ms"),
+        ["Highest sustained rate", *(f"{max(sustained(run, server)):,} writes/s" for server in SERVERS)],
     ]
 
 
 TABLES: dict[str, Callable[[Run], list[Row]]] = {
-    table.__name__: table for table in (production, tenants, real, hot, api, connections, failures, kubernetes, device, sizes, headline)
+    table.__name__: table for table in (production, cloud, paths, timeline, tenants, real, hot, api, connections, failures, kubernetes, device, sizes, headline)
 }
 
 
@@ -217,7 +286,8 @@ def render(run: Run, name: str) -> str:
 
 def main() -> None:
     run = Run(Path(sys.argv[1]).read_text(encoding="utf-8"))
-    place = re.compile(r"(<!-- figures: (\w+) -->\n).*?(<!-- end -->)", re.S)
+    names = os.environ.get("TABLES", "").split() or ["machine", *TABLES]
+    place = re.compile(rf"(<!-- figures: ({'|'.join(names)}) -->\n).*?(<!-- end -->)", re.S)
     # No page is written unless the run has the figures of all.
     pages = {
         path: place.sub(lambda m: f"{m[1]}\n{render(run, m[2])}\n{m[3]}", path.read_text(encoding="utf-8"))
@@ -225,6 +295,9 @@ def main() -> None:
     }
     for path, text in pages.items():
         path.write_text(text, encoding="utf-8")
+    if "production" in names:
+        svg = chart.draw({server: curve(run, server) for server in SERVERS})
+        Path(sys.argv[2]).with_name("latency.svg").write_text(svg, encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Splits the latency of writes into steps, from a trace of system calls.
+"""Splits the latency of requests into steps, from a trace of system calls.
 
-    perf script -F pid,time,event | timeline.py LABEL MEMBER LEADER PID...
+    perf script -F pid,time,event | timeline.py write|read MEMBER LEADER PID...
 
 MEMBER is the process that gets the requests. Any process that is not listed is the client.
-Prints the median of each step in microseconds, for the writes that overlap no other.
+Prints the median of each step in microseconds, for the requests that overlap no other.
 """
 
 import statistics
@@ -23,30 +23,35 @@ class Event(NamedTuple):
     name: str
 
 
-def split(events: list[Event], member: str, leader: str, servers: set[str]) -> list[float]:
-    """The durations of the steps; none if the events are not those of one write."""
+def split(events: list[Event], is_write: bool, member: str, leader: str, servers: set[str]) -> list[float]:
+    """The durations of the steps; none if the events are not those of one request."""
     client = {e.pid for e in events} - servers
     syncs = [e for e in events if e.name in SYNCED]
-    if len(syncs) != len(servers) or events[0].pid not in client:
+    if len(syncs) != (len(servers) if is_write else 0) or events[0].pid not in client:
         return []
     times = [events[0].time]
 
+    def find(after: float, pids: set[str], names: set[str]) -> float:
+        return next(e.time for e in events if e.time >= after and e.pid in pids and e.name in names)
+
     def reach(pids: set[str], names: set[str]) -> None:
-        times.append(next(e.time for e in events if e.time >= times[-1] and e.pid in pids and e.name in names))
+        times.append(find(times[-1], pids, names))
+
+    def reach_reply(pids: set[str], takes_place: bool) -> None:
+        times.append(find(find(times[-1], pids, RECEIVES), pids, SENDS) if takes_place else times[-1])
 
     try:
         reach({member}, RECEIVES)
         reach({member}, SENDS)
-        reach({leader}, SENDS)
-        times.append([e.time for e in events if e.name.startswith("enter_pwrite")][1])
-        times.append(syncs[1].time)
-        reach({leader}, SENDS)
-        if member != leader:
-            reach({member}, RECEIVES)
-            reach({member}, SENDS)
-            del times[-2]
+        reach_reply({leader}, member != leader)
+        if is_write:
+            times += [[e.time for e in events if e.name.startswith("enter_pwrite")][1], syncs[1].time]
+            reach({leader}, SENDS)
         else:
+            reach_reply(servers - {leader}, member == leader)
             times.append(times[-1])
+            reach_reply({leader}, member == leader)
+        reach_reply({member}, member != leader)
         reach(client, RECEIVES)
     except (StopIteration, IndexError):
         return []
@@ -54,7 +59,7 @@ def split(events: list[Event], member: str, leader: str, servers: set[str]) -> l
 
 
 def main() -> None:
-    label, member, leader, *servers = sys.argv[1:]
+    kind, member, leader, *servers = sys.argv[1:]
     bursts: list[list[Event]] = []
     for line in sys.stdin:
         pid, time, name = line.split()
@@ -62,10 +67,10 @@ def main() -> None:
         if not bursts or event.time - bursts[-1][-1].time > QUIET_SECONDS:
             bursts.append([])
         bursts[-1].append(event)
-    writes = [steps for burst in bursts if (steps := split(burst, member, leader, set(servers)))]
-    if not writes:
-        sys.exit(f"timeline: the trace of '{label}' has no complete write")
-    print(f"{label}:", *(f"{statistics.median(step) * 1e6:.0f}" for step in zip(*writes)), f"of {len(writes)} writes")
+    requests = [steps for burst in bursts if (steps := split(burst, kind == "write", member, leader, set(servers)))]
+    if not requests:
+        sys.exit(f"timeline: the trace has no complete {kind}")
+    print(*(f"{statistics.median(step) * 1e6:.0f}" for step in zip(*requests)), f"of {len(requests)} requests")
 
 
 if __name__ == "__main__":
