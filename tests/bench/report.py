@@ -246,7 +246,7 @@ def timeline(run: Run) -> list[Row]:
     roles = ("leader", "follower")
     head = ["Step, µs", *(f"{kind}, {role}" for kind in ("Write", "Baseline", "Read") for role in roles)]
     columns = [column(kind, role) for kind in ("cofre write", "baseline write", "cofre read") for role in roles]
-    return [head, *map(list, zip(labels, *columns))]
+    return [head, *(list(row) for row in zip(labels, *columns))]
 
 
 def tenants(run: Run) -> list[Row]:

@@ -153,6 +153,17 @@ void raft_read_heartbeat_answered(struct raft *r, const struct raft_message *m)
     raft_read_confirm(r);
 }
 
+/* After volumes were reverted, a term can have a leader on each branch. The
+ * follower is on this one if it has the term's first entry. */
+static bool raft_read_needs_no_round(const struct raft *r,
+                                     const struct raft_message *m,
+                                     const struct raft_peer *p)
+{
+    return m->term == r->term && p->match >= r->term_first_index &&
+           !r->leaving && raft_read_knows_commit(r) &&
+           raft_quorum_with(r, p->id);
+}
+
 /* MSG_READ_INDEX from a follower. A member that does not lead forwards it. */
 int raft_read_requested(struct raft *r, struct raft_message *m)
 {
@@ -160,13 +171,12 @@ int raft_read_requested(struct raft *r, struct raft_message *m)
         if (m->entry_count != 1) {
             return ERR_PROTOCOL;
         }
-        /* Only heartbeats show whether the sender is on this leader's branch,
-         * and only members get heartbeats. */
-        if (raft_progress_find(r, m->from) == NULL) {
+        /* Only a member can show that it is on this leader's branch. */
+        const struct raft_peer *p = raft_progress_find(r, m->from);
+        if (p == NULL) {
             return ERR_DROPPED;
         }
-        if (m->term == r->term && !r->leaving && raft_read_knows_commit(r) &&
-            raft_quorum_with(r, m->from)) {
+        if (raft_read_needs_no_round(r, m, p)) {
             raft_read_respond(
                 r, &(struct raft_read){.index = r->log.commit,
                                        .from = m->from,
@@ -202,7 +212,8 @@ int raft_read_index(struct raft *r, uint64_t request)
     struct raft_message m = {
         .type = RAFT_MSG_READ_INDEX,
         .to = r->leader,
-        .term = r->term,
+        /* An etcd leader, which writes no epoch, expects no term. */
+        .term = lineage_epoch_id(&r->log.lineage, r->term) ? r->term : 0,
         .entry_count = 1,
         .entries = mem_zalloc(sizeof *m.entries),
     };

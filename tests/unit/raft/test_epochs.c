@@ -102,6 +102,25 @@ static void committed_entries_are_superseded_in_a_later_term(void **state)
     cluster_free(c);
 }
 
+static void no_read_index_for_the_other_branch(void **state)
+{
+    struct cluster *c = term_repeated(true);
+    struct raft_message m = {.type = RAFT_MSG_READ_INDEX,
+                             .from = 3,
+                             .to = 1,
+                             .term = 2,
+                             .entry_count = 1,
+                             .entries = mem_zalloc(sizeof *m.entries)};
+    m.entries[0].data = bytes_new(sizeof(uint64_t));
+    memset(m.entries[0].data->data, 0, sizeof(uint64_t));
+    cluster_heal(c);
+    cluster_isolate(c, 2);
+    assert_int_equal(raft_step(c->nodes[1].raft, &m), 0);
+    cluster_settle(c);
+    assert_int_equal(c->nodes[3].read_count, 0);
+    cluster_free(c);
+}
+
 static void no_vote_for_the_other_branch(void **state)
 {
     struct cluster *c = term_repeated(true);
@@ -190,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(uncommitted_entries_of_the_other_leader_are_replaced),
         cmocka_unit_test(committed_entries_are_superseded_in_a_later_term),
+        cmocka_unit_test(no_read_index_for_the_other_branch),
         cmocka_unit_test(no_vote_for_the_other_branch),
         cmocka_unit_test(emptied_member_votes_only_for_the_surviving_branch),
         cmocka_unit_test(leader_without_epochs_supersedes_by_terms),

@@ -118,6 +118,8 @@ static void option(struct play *p, const char *name, uint64_t value)
         p->config.pre_vote = value;
     } else if (strcmp(name, "check_quorum") == 0) {
         p->config.check_quorum = value;
+    } else if (strcmp(name, "has_epochs") == 0) {
+        p->config.has_epochs = value;
     } else if (strcmp(name, "inflight_max") == 0) {
         p->config.inflight_max = (uint32_t)value;
     } else if (strcmp(name, "inflight_bytes_max") == 0) {
