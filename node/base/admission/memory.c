@@ -42,6 +42,11 @@ int64_t memory_counted(const struct memory_budget *b)
     return sum;
 }
 
+bool memory_is_full(const struct memory_budget *b)
+{
+    return b && b->share && memory_counted(b) >= memory_half(b) + b->share;
+}
+
 /* An estimate leaves three shares for the log, leases and the allocator. */
 static int64_t memory_measure(const struct memory_budget *b, int64_t wanted)
 {

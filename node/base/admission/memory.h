@@ -83,6 +83,7 @@ static inline int64_t memory_unread(const struct memory_budget *b)
 /* All kinds together. The store counts only up to a share, because a slow flush
  * alone must not make requests fail. `b` must not be NULL. */
 int64_t memory_counted(const struct memory_budget *b);
+bool memory_is_full(const struct memory_budget *b); /* 5/8 is counted */
 
 /* ---- what is left ---- */
 

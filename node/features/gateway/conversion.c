@@ -5,7 +5,7 @@
  * by the hash of its user, or of its address if it has none.
  */
 #include "base/address.h"
-#include "base/table.h"
+#include "base/admission/memory.h"
 #include "internal.h"
 
 /* A client can repeat a metadata key. As in the API, only the first value
@@ -56,6 +56,18 @@ uint64_t gateway_hash_client(struct gateway_call *c)
     return c->client;
 }
 
+const char *gateway_admit_wait(struct gateway_call *c)
+{
+    struct memory_budget *b = c->gateway->config.budget;
+    uint64_t owner = gateway_hash_client(c);
+    account_hold(b, &c->queued, owner, MEMORY_HTTP_QUEUED, ADMIT_SMALL_BYTES);
+    return b && b->has_limits &&
+                   account_bytes(b, owner, MEMORY_HTTP_QUEUED) >
+                       (uint64_t)b->share / ADMIT_SHARE_DIVISOR
+               ? gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT)
+               : NULL;
+}
+
 static void gateway_conversion_spend(struct gateway_conversion *t, size_t bytes)
 {
     if (t->spent_bytes == 0) {
@@ -82,6 +94,7 @@ static void gateway_conversion_on_pass(void *ctx)
            (w = fair_queue_take(&t->queue, loop_now_ms(g->config.loop)))) {
         struct gateway_call *c = container_of(w, struct gateway_call, waiter);
         fair_queue_end_turn(&t->queue);
+        account_release(&c->queued, MEMORY_HTTP_QUEUED);
         gateway_conversion_count_body(c);
         gateway_convert(c);
     }
@@ -117,7 +130,7 @@ void gateway_conversion_wait(struct gateway_call *c)
     c->handler->hold(c->ctx, true);
 }
 
-bool gateway_conversion_take(struct gateway_call *c)
+bool gateway_conversion_take(struct gateway_call *c, const char **ret_error)
 {
     struct gateway_conversion *t = &c->gateway->conversion;
     if (!list_empty(&c->waiter.link)) {
@@ -128,7 +141,9 @@ bool gateway_conversion_take(struct gateway_call *c)
     }
     if (!fair_queue_is_idle(&t->queue) ||
         t->spent_bytes >= ADMIT_PASS_JSON_BYTES) {
-        gateway_conversion_wait(c);
+        if (c->was_sent || !(*ret_error = gateway_admit_wait(c))) {
+            gateway_conversion_wait(c);
+        }
         return false;
     }
     gateway_conversion_count_body(c);

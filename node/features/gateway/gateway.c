@@ -80,6 +80,7 @@ void gateway_drop_body(struct gateway_call *c)
 static void gateway_free_call(struct gateway_call *c)
 {
     list_remove(&c->waiter.link);
+    account_release(&c->queued, MEMORY_HTTP_QUEUED);
     gateway_key_free(c->key);
     if (c->rpc) {
         grpc_client_cancel(c->rpc);
@@ -312,8 +313,12 @@ void gateway_body(struct gateway_call *c, struct slice data)
         gateway_drop_body(c);
         c->is_too_large = true;
     }
-    if (gateway_takes_many(c) && gateway_conversion_take(c)) {
+    const char *error = NULL;
+    if (gateway_takes_many(c) && gateway_conversion_take(c, &error)) {
         gateway_stream_body(c, false);
+    } else if (error) {
+        gateway_reject(c, error);
+        return;
     }
     gateway_count_body(c);
 }
@@ -346,12 +351,15 @@ void gateway_keep_body(struct gateway_call *c)
 
 void gateway_body_end(struct gateway_call *c)
 {
+    const char *error = NULL;
     gateway_keep_body(c);
     c->has_body_ended = true;
     if (c->key) {
         gateway_key_body_end(c);
-    } else if (gateway_conversion_take(c)) {
+    } else if (gateway_conversion_take(c, &error)) {
         gateway_convert(c);
+    } else if (error) {
+        gateway_call_fail(c, GRPC_RESOURCE_EXHAUSTED, error);
     }
 }
 

@@ -85,7 +85,7 @@ struct gateway_call {
     bool is_body_complete;
     struct waiter waiter;
     struct memory_holder kept_body; /* see gateway_keep_body() */
-    struct memory_holder queued;    /* see key_queue_wait() */
+    struct memory_holder queued;    /* see gateway_admit_wait() */
     uint64_t client;   /* gateway_hash_client(); 0: not computed yet */
     uint64_t pass_ns;  /* the pass that converted the last message */
     int open_watches;  /* /v3/watch: created and not canceled */
@@ -131,11 +131,16 @@ void gateway_stream_error_json(struct buf *out, enum grpc_code code,
 /* conversion.c */
 void gateway_conversion_init(struct gateway *g);
 /* Whether the body may be converted now. If not, gateway_convert() is called in
- * a later pass, unless the call leaves. */
-bool gateway_conversion_take(struct gateway_call *c);
+ * a later pass, unless the call leaves. If it sets *ret_error, the call must
+ * fail instead. */
+bool gateway_conversion_take(struct gateway_call *c, const char **ret_error);
 /* Counts a stream's message, or the part that has arrived. Returns false if the
  * stream's next message must wait. */
 bool gateway_conversion_count(struct gateway_call *c, size_t bytes);
+/* No limit of its user counts a request without a call, so a tenant's waiting
+ * ones may take only an eighth of the port's connections. Returns the error, or
+ * NULL. */
+const char *gateway_admit_wait(struct gateway_call *c);
 /* Lets a call that does not wait yet go on in a later pass. */
 void gateway_conversion_wait(struct gateway_call *c);
 /* A hash of the user, or of the token if that belongs to none. */

@@ -2,7 +2,6 @@
  * order of their arrival. */
 #include <stdlib.h>
 
-#include "base/admission/memory.h"
 #include "key.h"
 #include "proto/proto.h"
 
@@ -36,21 +35,13 @@ static void key_queue_on_timer(void *ctx)
     }
 }
 
-/* No limit of the user counts a request without a call, so a tenant's waiting
- * ones may take only an eighth of the port's connections. */
 static void key_queue_wait(struct key_queue *t, struct gateway_call *c)
 {
-    struct memory_budget *b = c->gateway->config.budget;
-    uint64_t owner = gateway_hash_client(c);
-    if (b && b->has_limits &&
-        account_bytes(b, owner, MEMORY_HTTP_QUEUED) >=
-            (uint64_t)b->share / ADMIT_SHARE_DIVISOR) {
-        key_fail(
-            c, GRPC_RESOURCE_EXHAUSTED,
-            gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT));
+    const char *error = gateway_admit_wait(c);
+    if (error) {
+        key_fail(c, GRPC_RESOURCE_EXHAUSTED, error);
         return;
     }
-    account_hold(b, &c->queued, owner, MEMORY_HTTP_QUEUED, ADMIT_SMALL_BYTES);
     c->key->queue = t;
     list_append(&t->requests, &c->key->queue_link);
 }

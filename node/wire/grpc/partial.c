@@ -5,12 +5,22 @@
 #include "base/admission/memory.h"
 #include "grpc/internal.h"
 
+/* The budget is halved while memory is full, if evictions can achieve that. */
+static bool grpc_partial_is_in_budget(const struct grpc_server *s,
+                                      size_t reserve)
+{
+    size_t limit = s->partial_bytes_max + reserve, bytes = s->partial_bytes;
+    return bytes <= limit &&
+           (bytes <= limit / 2 || bytes <= s->pinned_bytes + reserve / 2 ||
+            !memory_is_full(s->config.budget));
+}
+
 /* On a small node, the limit is most of the memory, so without configured
  * limits the budget is at most two shares. Uploads that wait do not grow. */
 static bool grpc_partial_allows_large(const struct grpc_server *s)
 {
     struct memory_budget *b = s->config.budget;
-    bool is_in_budget = s->partial_bytes <= s->partial_bytes_max;
+    bool is_in_budget = grpc_partial_is_in_budget(s, 0);
     if (!memory_is_strict(b)) {
         size_t share = (size_t)b->share, waiting = s->uploads.waiting_bytes;
         is_in_budget &=
@@ -29,7 +39,7 @@ static bool grpc_partial_allows_small(const struct grpc_server *s,
         s->partial_bytes_max / ADMIT_RESERVE_DIVISOR / 4 * quarters;
     return memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
                          (s->partial_bytes - s->pinned_bytes) / quarters,
-                         s->partial_bytes <= s->partial_bytes_max + reserve);
+                         grpc_partial_is_in_budget(s, reserve));
 }
 
 /* Evictions begin before new requests are rejected. */
@@ -61,7 +71,7 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
         return grpc_partial_allows_large(s);
     }
     /* The last quarter is for ordinary requests, until an eviction has run. */
-    return s->partial_bytes <= s->partial_bytes_max ||
+    return grpc_partial_is_in_budget(s, 0) ||
            grpc_partial_allows_small(
                s, bytes <= ADMIT_SMALL_BYTES || more <= 0 ? 4 : 3);
 }

@@ -483,6 +483,82 @@ static void a_paused_request_does_not_block_a_login(void **state)
     done(&other);
 }
 
+/* 128 requests of a tenant may wait. */
+static struct memory_budget strict = {.share = 16 << 20, .has_limits = true};
+
+static void send_as(struct answer *a, const char *token, const char *body)
+{
+    const char *const headers[] = {"Authorization", token, NULL};
+    begin(a, "POST", "/v3/kv/range", headers);
+    gateway_body(a->call, slice_str(body));
+    gateway_body_end(a->call);
+}
+
+static void few_bodies_of_a_client_may_wait(void **state)
+{
+    enum { COUNT = 300 };
+    static struct answer answers[COUNT];
+    char *body = mem_printf("%*s", 5000, "{}");
+    int rejected_count = 0;
+    fixture->gateway->config.budget = &strict;
+    for (int i = 0; i < COUNT; i++) {
+        send_as(&answers[i], i < COUNT - 1 ? "greedy" : "quiet", body);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        while (answers[i].ends == 0) {
+            turn();
+        }
+        rejected_count += answers[i].status == 429;
+        assert_true(answers[i].status == 200 || (i >= 128 && i < COUNT - 1));
+        done(&answers[i]);
+    }
+    assert_in_range(rejected_count, 100, COUNT - 128);
+    free(body);
+}
+
+static void a_rejected_stream_fails_before_its_body_ends(void **state)
+{
+    enum { COUNT = 300 };
+    static struct answer answers[COUNT];
+    char *large = mem_printf("%*s", 5000, "{}");
+    char *small = mem_printf("%*s", 1000, "{}");
+    fixture->gateway->config.budget = &strict;
+    for (int i = 0; i < COUNT; i++) {
+        begin(&answers[i], "POST", "/v3/watch", no_headers);
+        gateway_body(answers[i].call, slice_str(i < COUNT - 1 ? large : small));
+    }
+    assert_int_equal(answers[COUNT - 2].status, 429);
+    assert_int_equal(answers[COUNT - 2].ends, 1);
+    assert_true(answers[COUNT - 1].call->was_sent);
+    for (int i = 0; i < COUNT; i++) {
+        if (answers[i].ends == 0) {
+            gateway_cancel(answers[i].call);
+        }
+        buf_release(&answers[i].body);
+    }
+    free(large);
+    free(small);
+}
+
+static void few_increments_of_a_client_may_wait(void **state)
+{
+    enum { COUNT = 200, ADMITTED = 1 + 128 }; /* The first does not wait. */
+    static struct answer answers[COUNT];
+    fixture->gateway->config.budget = &strict;
+    for (int i = 0; i < COUNT; i++) {
+        begin(&answers[i], "POST", "/kv/n?increment", no_headers);
+        gateway_body_end(answers[i].call);
+        assert_int_equal(answers[i].status, i < ADMITTED ? 0 : 429);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        if (i < ADMITTED) {
+            gateway_cancel(answers[i].call);
+        }
+        buf_release(&answers[i].body);
+    }
+    assert_int_equal(strict.accounts.count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +572,9 @@ int main(void)
         T(deadline),
         T(cancel_unary),
         T(large_bodies_are_converted_in_turns),
+        T(few_bodies_of_a_client_may_wait),
+        T(few_increments_of_a_client_may_wait),
+        T(a_rejected_stream_fails_before_its_body_ends),
         T(growing_bodies_leave_room_for_a_small_one),
         T(complete_bodies_within_an_allowance_are_not_evicted),
         T(an_acquired_lock_is_only_renewed_after_a_new_login),

@@ -711,6 +711,31 @@ static void idle_streams_are_bounded(void **state)
     free(x);
 }
 
+static void small_requests_get_half_while_the_memory_is_full(void **state)
+{
+    enum { SIZE = 50000, MOST = 100 };
+    struct grpc_server *s = ((struct fixture *)*state)->server;
+    struct memory_budget *before = s->config.budget,
+                         u = {.share = MOST * SIZE / 2};
+    struct grpc_partial p[MOST + 1] = {0};
+    int count = 0;
+    s->config.budget = &u;
+    s->partial_bytes_max = MOST * SIZE;
+    memory_count(&u, MEMORY_CALLS, 4 * u.share);
+    while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
+        assert_true(++count < MOST);
+    }
+    assert_in_range(count, MOST / 2, MOST * 5 / 8);
+    assert_true(grpc_server_count_partial(s, &p[MOST], 1000, evict_nothing));
+    grpc_partial_evict(s);
+    assert_true(!p[0].bytes && p[MOST].bytes);
+    assert_true(grpc_server_count_partial(s, &p[0], SIZE, evict_nothing));
+    for (int i = 0; i <= MOST; i++) {
+        grpc_server_count_partial(s, &p[i], 0, NULL);
+    }
+    s->config.budget = before;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -742,6 +767,7 @@ int main(void)
         TEST(highly_compressed_requests_are_rationed),
         TEST(complete_messages_no_longer_count),
         TEST(long_heads_are_bounded),
+        TEST(small_requests_get_half_while_the_memory_is_full),
     };
     int failed = cmocka_run_group_tests(memory, NULL, NULL);
     return failed + RUN_GROUP(tests);
