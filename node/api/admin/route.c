@@ -1,5 +1,4 @@
 /* Serves the paths of a member. */
-#include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
 

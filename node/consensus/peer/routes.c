@@ -2,11 +2,9 @@
  * are etcd's, since its members depend on them. */
 #include "peer/server.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/text.h"
 
 #define STREAM_PREFIX "/raft/stream/"

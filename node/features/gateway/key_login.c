@@ -10,7 +10,6 @@
 #include <openssl/rand.h>
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/err.h"
 #include "base/text.h"
 #include "key.h"
 

@@ -1,5 +1,4 @@
 /* Names, values and ranges as text, and key-value pairs of responses. */
-#include "base/err.h"
 #include "base/text.h"
 #include "key.h"
 #include "proto/proto.h"

@@ -3,7 +3,6 @@
  * begin with a linearizable read. After it this member has every revision that
  * a client can have seen, so a later one is of another history.
  */
-#include "base/err.h"
 #include "base/text.h"
 #include "key.h"
 #include "proto/proto.h"

@@ -6,7 +6,6 @@
 
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "proto/proto.h"
 #include "registry.h"

@@ -1,5 +1,4 @@
 /* One hook: takes changes from the watch hub, and decides what to post next. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/err.h"

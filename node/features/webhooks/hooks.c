@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "internal.h"
 
 enum { ROWS_MAX = 16 * HOOKS_MAX }; /* keys read under HOOKS_PREFIX */

@@ -3,7 +3,6 @@
  * API. A transaction replaces the value if its revision is still the one that
  * was read. With USER:PASSWORD in the URL the storage logs in first.
  */
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 

@@ -2,7 +2,6 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "internal.h"

@@ -5,7 +5,6 @@
  */
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "departure.h"
 #include "server/aside/aside.h"

@@ -1,5 +1,4 @@
 /* What this member knows about the members of its cluster. */
-#include "base/bug.h"
 #include "node.h"
 
 void node_conf_of_members(const struct node *n, struct raft_conf_state *ret)

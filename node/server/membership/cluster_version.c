@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "base/err.h"
-#include "base/log.h"
 #include "publish.h"
 #include "server/member/node.h"
 #include "server/peers/fetch.h"

@@ -1,11 +1,9 @@
 /* Measures the member's work for /metrics, see measures.h. */
 #include "measures.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "metrics.h"
 #include "proto/internal.pb-c.h"

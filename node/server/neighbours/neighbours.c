@@ -9,12 +9,10 @@
  * Also finds members at addresses that are not in the member list, so that they
  * can elect the leader which they need to correct the list.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/address.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "limit/limit.h"
 #include "neighbours.h"

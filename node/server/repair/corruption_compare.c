@@ -1,6 +1,5 @@
 /* Finds the members whose data is wrong, from the hashes of all members. Pure.
  */
-#include "base/err.h"
 #include "corruption.h"
 
 static bool corruption_compare_differs(const struct mvcc_hash *own,

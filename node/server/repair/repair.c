@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "server/aside/aside.h"

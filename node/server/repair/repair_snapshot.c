@@ -15,7 +15,6 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "proto/proto.h"

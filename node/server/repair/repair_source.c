@@ -3,7 +3,6 @@
  * before the other member's log is applied here. If some are missing here, the
  * other member sends them first (committed.c).
  */
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/bug.h"
-#include "base/err.h"
 #include "server/history/history.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/err.h"
 #include "boot.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"

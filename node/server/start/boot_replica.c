@@ -6,7 +6,6 @@
  */
 #include "base/bug.h"
 #include "base/endian.h"
-#include "base/err.h"
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"

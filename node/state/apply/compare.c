@@ -1,5 +1,4 @@
 /* Evaluates the comparisons of a Txn, in steps if the Txn only reads. */
-#include "base/err.h"
 #include "internal.h"
 
 struct compare_run {

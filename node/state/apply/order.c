@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
 

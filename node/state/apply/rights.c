@@ -1,5 +1,4 @@
 /* Checks the permissions that an operation needs. */
-#include "base/err.h"
 #include "internal.h"
 
 static const struct slice one_key = {NULL, 0};

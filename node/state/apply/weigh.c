@@ -1,7 +1,6 @@
 /* Estimates the work and the memory of a write before it is proposed. */
 #include <stdlib.h>
 
-#include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
 

@@ -1,6 +1,5 @@
 /* Keeps the accounts equal to the rules and the roles, and their use equal to
  * the store. */
-#include "base/err.h"
 #include "internal.h"
 
 enum { COUNT_SLICE_KEYS = 1000 };

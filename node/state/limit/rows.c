@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/endian.h"
-#include "base/err.h"
 #include "internal.h"
 #include "proto/proto.h"
 

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "base/endian.h"
-#include "base/err.h"
 #include "base/mem.h"
 #include "internal.h"
 

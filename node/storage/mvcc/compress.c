@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
-#include "base/err.h"
 #include "base/mem.h"
 #include "base/varint.h"
 

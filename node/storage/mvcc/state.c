@@ -5,7 +5,6 @@
  * deletes them at start.
  */
 #include "base/crc32c.h"
-#include "base/err.h"
 #include "internal.h"
 
 #define STATE_KEY "mvcc"

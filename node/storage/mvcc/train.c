@@ -6,7 +6,6 @@
 #include <zdict.h>
 
 #include "base/array.h"
-#include "base/err.h"
 
 enum {
     /* Each source is sampled at evenly spaced places. Training on the 2 MiB of

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/err.h"
 #include "base/mailbox.h"
 #include "net/internal.h"
 
