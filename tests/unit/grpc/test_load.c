@@ -711,12 +711,19 @@ static void idle_streams_are_bounded(void **state)
     free(x);
 }
 
+static int64_t measure_enough(int64_t wanted)
+{
+    return wanted;
+}
+
 static void small_requests_get_half_while_the_memory_is_full(void **state)
 {
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
     struct memory_budget *before = s->config.budget,
-                         u = {.share = MOST * SIZE / 2};
+                         u = {.share = MOST * SIZE / 2,
+                              .measure = measure_enough,
+                              .has_limits = true};
     struct grpc_partial p[MOST + 1] = {0};
     int count = 0;
     s->config.budget = &u;
