@@ -40,7 +40,11 @@ bool api_allowance_take(struct grpc_call *call, uint64_t bytes)
         a->passes->is_short = true;
         return false;
     }
-    t->response_bytes += bytes - charge->response_bytes;
+    if (bytes != charge->response_bytes) {
+        u->allowances += t->response_bytes == 0;
+        t->response_bytes += bytes - charge->response_bytes;
+        u->allowances -= t->response_bytes == 0;
+    }
     charge->response_bytes = bytes;
     return true;
 }
@@ -63,6 +67,7 @@ void api_allowance_release(struct api *a, const struct grpc_charge *charge)
     if (charge->response_bytes) {
         assert(t->response_bytes >= charge->response_bytes);
         t->response_bytes -= charge->response_bytes;
+        a->config.budget->allowances -= t->response_bytes == 0;
         api_write_wake(a);
     }
 }

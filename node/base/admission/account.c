@@ -107,5 +107,9 @@ bool account_allows(struct memory_budget *b, const struct account_request *r)
 bool account_allows_http_output(struct memory_budget *b, uint64_t owner)
 {
     int64_t bytes = (int64_t)account_bytes(b, owner, MEMORY_HTTP_OUTPUT);
-    return bytes <= ADMIT_LARGE_BYTES || bytes <= memory_for_responses(b);
+    pthread_mutex_lock(&b->accounts_mutex);
+    uint64_t tenants = b->accounts.count;
+    pthread_mutex_unlock(&b->accounts_mutex);
+    return b->bytes[MEMORY_HTTP_OUTPUT] <= ADMIT_LARGE_BYTES ||
+           bytes <= memory_headroom(b, tenants);
 }

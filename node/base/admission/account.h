@@ -65,7 +65,8 @@ struct account_request {
 bool account_allows(struct memory_budget *b, const struct account_request *r);
 
 /* While memory is short, a tenant gets further large responses over HTTP only
- * if its unread ones take less than what is left for all. */
+ * if its unread ones fit into the headroom. If hardly
+ * any are unread, waiting would free nothing. */
 bool account_allows_http_output(struct memory_budget *b, uint64_t owner);
 
 #endif

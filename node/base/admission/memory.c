@@ -81,10 +81,19 @@ int64_t memory_for_responses(const struct memory_budget *b)
     return memory_is_strict(b) ? min_i64(left, memory_half(b) - used) : left;
 }
 
+int64_t memory_headroom(const struct memory_budget *b, uint64_t tenants)
+{
+    int64_t kept = b->share / 2, left = memory_for_responses(b);
+    bool are_few = (int64_t)tenants <= kept / ADMIT_LARGE_BYTES + 2;
+    return are_few ? max_i64(left, ADMIT_LARGE_BYTES) : left - kept;
+}
+
 uint64_t memory_allowance(const struct memory_budget *b)
 {
-    return (uint64_t)max_i64(memory_for_responses(b) / ADMIT_SHARE_DIVISOR,
-                             ADMIT_LARGE_BYTES);
+    int64_t left = b ? memory_headroom(b, b->allowances) : UNLIMITED;
+    left = max_i64(left, 2 * ADMIT_SMALL_BYTES);
+    return (uint64_t)max_i64(left / ADMIT_SHARE_DIVISOR,
+                             min_i64(left, ADMIT_LARGE_BYTES));
 }
 
 /* Half of the memory is the largest margin, and a request is copied twice. */

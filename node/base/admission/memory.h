@@ -38,8 +38,9 @@ struct memory_budget {
     atomic_uint_least64_t requested_until_ms;
     atomic_uint_least32_t waits; /* counts memory_note_wait() */
 
-    atomic_int_least64_t queued;   /* the sum of all output_usage.reported */
-    atomic_uint_least32_t holders; /* connections with unread output */
+    atomic_int_least64_t queued;      /* the sum of all output_usage.reported */
+    atomic_uint_least32_t holders;    /* connections with unread output */
+    atomic_uint_least32_t allowances; /* tenants that use theirs */
     pthread_mutex_t accounts_mutex;
     struct table accounts;
     struct refusals refusals;
@@ -100,6 +101,9 @@ int64_t memory_available(const struct memory_budget *b);
 int64_t memory_reclaim(const struct memory_budget *b, int64_t wanted);
 /* How much further all responses may grow; it may be negative. */
 int64_t memory_for_responses(const struct memory_budget *b);
+/* The same for one of so many tenants. A few can share the heap's reserve, but
+ * a crowd has to stop before the pressure gets hard. */
+int64_t memory_headroom(const struct memory_budget *b, uint64_t tenants);
 /* The responses that each tenant may have while no read is admitted. */
 uint64_t memory_allowance(const struct memory_budget *b);
 /* The limit for `uploads`, which keeps them from being rejected. */

@@ -190,7 +190,7 @@ static bool grpc_local_is_reading(const struct grpc_local *l)
     return l->client->channel && !l->client->channel->is_paused;
 }
 
-/* A copy waits only for its own tenant's HTTP clients, which either read or are
+/* A copy waits only for HTTP clients, which either read or are
  * disconnected. */
 static bool grpc_local_find_memory(struct grpc_call *c)
 {
@@ -237,8 +237,7 @@ static bool grpc_local_wait(struct grpc_local *l)
 /* A message of a stream is counted once, even if many streams share it, but
  * each client here converts it to a copy of up to six times the size. Returns
  * false if the message has to wait for time or memory. A call's first message
- * in a pass
- * (`is_first`) never waits if it is small, so that lease renewals and
+ * in a pass (`is_first`) never waits if it is small, so that lease renewals and
  * occasional events are not delayed. */
 static bool grpc_local_may_copy(struct grpc_local *l,
                                 const struct h2_chunk *chunk, bool is_first)
@@ -246,10 +245,13 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
     bool is_small = bytes <= ADMIT_TINY_BYTES;
-    if (grpc_local_awaits_memory(l, chunk)) {
+    bool is_unary = grpc_call_is_unary(l->call);
+    if (grpc_local_awaits_memory(l, chunk) ||
+        (is_unary && l->delivered == 0 && l->queued > ADMIT_SMALL_BYTES &&
+         !grpc_local_find_memory(l->call))) {
         return grpc_local_wait(l);
     }
-    if ((is_small && is_first) || grpc_call_is_unary(l->call)) {
+    if ((is_small && is_first) || is_unary) {
         return true;
     }
     /* Time is limited too, because some bytes are much slower to convert. */

@@ -234,12 +234,35 @@ static void follows_memory(void **state)
     assert_true(u.share > 0);
 }
 
+static void many_tenants_do_not_cause_hard_pressure(void **state)
+{
+    enum { TENANTS = 400, BYTES = 3 << 20 };
+    static struct memory_holder held[TENANTS];
+    struct memory_budget u = {.share = 16 << 20};
+    for (int i = 0; i < TENANTS && memory_allowance(&u) >= BYTES; i++) {
+        u.allowances++;
+        memory_count(&u, MEMORY_OUTPUT, BYTES);
+    }
+    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
+    u.bytes[MEMORY_OUTPUT] = 0;
+    for (uint64_t i = 0; i < TENANTS && account_allows_http_output(&u, i);
+         i++) {
+        account_hold(&u, &held[i], i, MEMORY_HTTP_OUTPUT, BYTES);
+        memory_count(&u, MEMORY_OUTPUT, BYTES);
+    }
+    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
+    for (int i = 0; i < TENANTS; i++) {
+        account_release(&held[i], MEMORY_HTTP_OUTPUT);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits),
         cmocka_unit_test(reports),
         cmocka_unit_test(stalled),
+        cmocka_unit_test(many_tenants_do_not_cause_hard_pressure),
         cmocka_unit_test(held_back_output_does_not_hide_a_stalled_connection),
         cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
         cmocka_unit_test(a_slow_reader_is_closed_only_while_others_wait),
