@@ -61,7 +61,7 @@ void account_hold(struct memory_budget *b, struct memory_holder *h,
         return;
     }
     struct memory_account *a = h->account ? h->account : account_ref(b, owner);
-    int64_t sum = a->bytes[kind] += more;
+    int64_t sum = atomic_fetch_add(&a->bytes[kind], more) + more;
     assert(sum >= (int64_t)bytes);
     memory_count(a->budget, kind, more);
     *h = (struct memory_holder){bytes ? a : NULL, bytes};
