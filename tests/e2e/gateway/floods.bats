@@ -125,7 +125,8 @@ with socket.create_server(('127.0.0.1', $port)): time.sleep(600)"
 @test "requests with long URLs have a common limit, which short ones pass" {
     use_budgets
     local target
-    target=/kv/$(head -c 30000 /dev/zero | tr '\0' x)
+    # The key is a third as long as its URL, so that a burst of reads fits the budget for calls.
+    target=/kv/$(printf '%%78%.0s' {1..10000})
     background waiters python3 "$ROOT/tests/e2e/flood_clients.py" repeats "$(<"$DIR/1.client")" 1200 GET "$target?wait"
     # An earlier probe could take a waiter's place, which would then stay free.
     wait_for 60 grep -q "long URLs" "$DIR/1.log"
