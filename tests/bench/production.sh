@@ -2,7 +2,7 @@
 # writes of a Kubernetes cluster (client/kubernetes.go). Servers and load share all cores.
 # OTHERS="NAME=BINARY..." adds servers to the comparison, such as an earlier release.
 # shellcheck shell=bash disable=SC2154 # set by those who source it
-ROUNDS=${ROUNDS:-5} DURATION=${DURATION:-3}
+ROUNDS=${ROUNDS:-5} DURATION=${DURATION:-2}
 
 # Appends a line to $work/production.
 production_measure() { # LABEL "PORT..." RATE [FLAG...]
