@@ -153,15 +153,19 @@ node_stop() {
     wait_for 15 node_dead "$1"
 }
 
+# The kernel reuses process IDs within a minute. The processes of this test have $DIR in their
+# environment.
+is_own_process() { # PID
+    grep -qsF "$DIR" "/proc/$1/environ"
+}
+
 # Kills all processes that were started for $DIR.
 cluster_stop() {
     local file pid
     for file in "${DIR:-/nonexistent}"/*.pid; do
         [ -f "$file" ] || continue
         pid=$(<"$file")
-        # The kernel may have reused the process id. The processes of this test have $DIR
-        # in their environment.
-        if grep -qsF "$DIR" "/proc/$pid/environ"; then
+        if is_own_process "$pid"; then
             kill -KILL "$pid" 2>/dev/null || true
             wait "$pid" 2>/dev/null || true
         fi
@@ -169,13 +173,13 @@ cluster_stop() {
 }
 
 # Prints for each process whether it runs, and in which kernel function its threads wait,
-# or its exit status.
+# or its exit status and last messages.
 show_processes() {
     local file name pid status
     for file in "${DIR:-/nonexistent}"/*.pid; do
         [ -f "$file" ] || continue
         name=$(basename "$file" .pid) pid=$(<"$file") status=0
-        if node_alive "$name"; then
+        if is_own_process "$pid"; then
             echo "---- $name runs; its threads are in: $(
                 awk 1 "/proc/$pid/task"/*/wchan 2>/dev/null | sort | uniq -c |
                     tr -s ' \n' ' ')"
@@ -183,20 +187,22 @@ show_processes() {
             wait "$pid" 2>/dev/null || status=$?
             # Status 127: the process is not a child of this shell.
             echo "---- $name has ended, with status $status"
+            tail -n 3 "$DIR/$name.log" 2>/dev/null | cut -c1-500
         fi
     done
 }
 
-# For teardown functions: prints the end of each log if the test has failed.
+# For teardown functions: prints the end of each log if the test has failed. The processes come
+# last, because the summary of a run repeats only the last lines.
 show_logs() {
     [ -z "${BATS_TEST_COMPLETED:-}" ] || return 0
-    show_processes
     local log
     for log in "${DIR:-/nonexistent}"/*.log; do
         [ -f "$log" ] || continue
         echo "---- $log"
         tail -n "${E2E_LOG_LINES:-15}" "$log" | cut -c1-300
     done
+    show_processes
 }
 
 # ---- clients
