@@ -256,10 +256,19 @@ const Pb__ResponseHeader *cli_header(const ProtobufCMessage *m);
 
 /* metrics.c */
 enum { CLI_METRICS_MAX = 8 << 20 };
-/* Reads a node's /metrics into `answer`. The request times out after
- * --dial-timeout and --command-timeout together. Returns 0, or an ERR_* for
- * net_err_text(). */
+/* --dial-timeout and --command-timeout together. */
+uint64_t cli_metrics_timeout_ms(struct cli *x);
+/* Reads a node's /metrics into `answer`, within that time. Returns 0, or an
+ * ERR_* for net_err_text(). */
 int cli_read_metrics(struct cli *x, const char *endpoint, struct buf *answer);
+struct cli_metrics {
+    const char *endpoint;
+    struct buf *answer;
+    int err;
+};
+/* The same for several nodes in parallel. */
+void cli_read_all_metrics(struct cli *x, struct cli_metrics *list, size_t count,
+                          uint64_t timeout_ms);
 /* Returns the value of a metric without labels; -1: it is missing. */
 double cli_metric(const char *text, const char *name);
 /* Returns the hexadecimal ID in the first label of a metric; 0: it has none. */

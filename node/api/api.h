@@ -58,6 +58,11 @@ struct api_callbacks {
     int (*check_users)(void *ctx, bool adds, struct buf *ret_why);
     /* The same for entries of cofre.Limits. May be NULL. */
     int (*check_limits)(void *ctx, struct buf *ret_why);
+    /* The same for a standby, but without ERR_AGAIN. May be NULL. */
+    int (*check_standbys)(void *ctx, struct buf *ret_why);
+    /* Whether this member is a standby that cannot keep up with the voters, or
+     * cannot reach them. May be NULL. */
+    bool (*is_cut_off)(void *ctx);
     /* The lowest api_entry_memory_max() that another member has reported. With
      * `refresh`, which is 0 at first, it asks for new reports, and returns 0
      * until they have arrived. May be NULL. */

@@ -57,10 +57,10 @@
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")  \
     X(NOT_LEADER, FAILED_PRECONDITION, "etcdserver: not leader")              \
     X(LEARNER, FAILED_PRECONDITION, PROTO_LEARNER_TEXT)                       \
+    X(STANDBY, FAILED_PRECONDITION, PROTO_STANDBY_TEXT)                       \
     X(BAD_TRANSFEREE, FAILED_PRECONDITION,                                    \
       "etcdserver: bad leader transferee")                                    \
-    X(BAD_MEMBER_URLS, INVALID_ARGUMENT,                                      \
-      "etcdserver: given member URLs are invalid")                            \
+    X(BAD_MEMBER_URLS, INVALID_ARGUMENT, PROTO_BAD_MEMBER_URLS_TEXT)          \
     X(MEMBER_NOT_FOUND, NOT_FOUND, "etcdserver: member not found")            \
     X(MEMBER_EXISTS, FAILED_PRECONDITION,                                     \
       "etcdserver: member ID already exist")                                  \

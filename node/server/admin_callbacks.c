@@ -22,7 +22,7 @@ static bool admin_callbacks_is_learner(void *ctx)
 {
     struct node *n = ctx;
     const struct member *m = members_find(&n->members, n->id);
-    return m && m->is_learner;
+    return m && m->is_learner && !m->is_standby;
 }
 
 static bool admin_callbacks_has_nospace_alarm(void *ctx)

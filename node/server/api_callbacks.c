@@ -170,6 +170,8 @@ int node_services_start(struct node *n)
                       .find_etcd = node_survey_find_etcd,
                       .check_users = node_survey_check_users,
                       .check_limits = node_survey_check_limits,
+                      .check_standbys = node_survey_check_standbys,
+                      .is_cut_off = node_standby_is_cut_off,
                       .peer_entry_memory = node_survey_entry_memory,
                       .busy_part = api_callbacks_busy_part,
                       .backed_up = node_report_backup,

@@ -50,11 +50,12 @@ static void peer_other_cluster(void *ctx, uint64_t id)
     uint32_t refusals = 0;
     for (uint32_t i = 0; i < n->members.count; i++) {
         uint64_t peer = n->members.list[i].id;
-        n->has_other_cluster[i] |= peer == id;
+        n->has_other_cluster[i] |= peer == id && !n->members.list[i].is_standby;
         refusals += n->has_other_cluster[i];
         n->was_accepted |= peer != n->id && peer_is_active(n->peers, peer);
     }
-    if (n->was_accepted || n->stopping || refusals < n->members.count / 2 + 1) {
+    uint32_t count = n->members.count - members_count_standbys(&n->members);
+    if (n->was_accepted || n->stopping || refusals < count / 2 + 1) {
         return;
     }
     if (n->cluster_version == NULL) {

@@ -90,6 +90,7 @@ static void run_on_tick(void *ctx)
     run_tick_replica(n);
     node_health_tick(n);
     node_witness_tick(n);
+    node_standby_tick(n);
     NODE_EACH_FEATURE(f, n, tick) {
         f->is->tick(f->state);
     }

@@ -9,15 +9,19 @@
 
 struct reading {
     struct loop *loop;
-    struct buf *answer;
-    int err;
+    struct cli_metrics *result;
+    struct tls *tls;
+    size_t *left; /* requests without a response */
 };
 
 static void metrics_on_response(void *ctx, const struct httpclient_response *r)
 {
     struct reading *reading = ctx;
-    reading->err = r->err ? r->err : buf_append_slice(reading->answer, r->body);
-    loop_stop(reading->loop);
+    struct cli_metrics *m = reading->result;
+    m->err = r->err ? r->err : buf_append_slice(m->answer, r->body);
+    if (--*reading->left == 0) {
+        loop_stop(reading->loop);
+    }
 }
 
 /* Returns the TLS context for an endpoint; NULL: connect without TLS. */
@@ -42,35 +46,56 @@ static uint64_t flag_ms(struct cli *x, const char *name)
     return (uint64_t)pflag_int(&x->flags, name) / 1000000;
 }
 
-int cli_read_metrics(struct cli *x, const char *text, struct buf *answer)
+void cli_read_all_metrics(struct cli *x, struct cli_metrics *list, size_t count,
+                          uint64_t timeout_ms)
 {
-    struct endpoint endpoint;
-    struct reading r = {.answer = answer};
-    if (endpoint_parse(slice_str(text), &endpoint) != 0) {
-        cli_exit(CLI_EXIT_BAD_ARGS, "%s is not a valid endpoint", text);
-    }
-    struct tls *tls = metrics_read_tls(x, &endpoint);
-    if (loop_new(&r.loop) != 0) {
+    struct loop *loop;
+    size_t left = count;
+    if (loop_new(&loop) != 0) {
         cli_exit(CLI_EXIT_IO, "too many open files");
     }
-    const struct httpclient_request request = {
-        .method = "GET",
-        .url = "http://localhost/metrics",
-        .address = &endpoint.address,
-        .tls = tls,
-        .timeout_ms =
-            flag_ms(x, "dial-timeout") + flag_ms(x, "command-timeout"),
-        .response_bytes_max = answer->max,
-        .done = metrics_on_response,
-        .ctx = &r,
-    };
-    struct httpclient *client = httpclient_new(r.loop);
-    httpclient_send(client, &request);
-    loop_run(r.loop);
+    struct httpclient *client = httpclient_new(loop);
+    struct reading *all = mem_zalloc((count + 1) * sizeof *all);
+    for (size_t i = 0; i < count; i++) {
+        struct endpoint endpoint;
+        if (endpoint_parse(slice_str(list[i].endpoint), &endpoint) != 0) {
+            cli_exit(CLI_EXIT_BAD_ARGS, "%s is not a valid endpoint",
+                     list[i].endpoint);
+        }
+        all[i] = (struct reading){loop, &list[i],
+                                  metrics_read_tls(x, &endpoint), &left};
+        httpclient_send(client, &(struct httpclient_request){
+                                    .method = "GET",
+                                    .url = "http://localhost/metrics",
+                                    .address = &endpoint.address,
+                                    .tls = all[i].tls,
+                                    .timeout_ms = timeout_ms,
+                                    .response_bytes_max = list[i].answer->max,
+                                    .done = metrics_on_response,
+                                    .ctx = &all[i],
+                                });
+    }
+    if (count) {
+        loop_run(loop);
+    }
     httpclient_free(client);
-    loop_free(r.loop);
-    tls_unref(tls);
-    return r.err;
+    loop_free(loop);
+    for (size_t i = 0; i < count; i++) {
+        tls_unref(all[i].tls);
+    }
+    free(all);
+}
+
+uint64_t cli_metrics_timeout_ms(struct cli *x)
+{
+    return flag_ms(x, "dial-timeout") + flag_ms(x, "command-timeout");
+}
+
+int cli_read_metrics(struct cli *x, const char *endpoint, struct buf *answer)
+{
+    struct cli_metrics one = {endpoint, answer};
+    cli_read_all_metrics(x, &one, 1, cli_metrics_timeout_ms(x));
+    return one.err;
 }
 
 double cli_metric(const char *text, const char *name)

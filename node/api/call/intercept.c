@@ -23,6 +23,26 @@ static bool learner_serves(const struct api_rpc *rpc)
            strcmp(m->path, RPC_PATH(KV, Range)) == 0;
 }
 
+/* Txn and Alarm reject the requests that write. A renewal would keep a lock
+ * whose holder cannot write. */
+static bool standby_serves(const struct grpc_call *call)
+{
+    uint32_t rpc = api_rpc_index(call);
+    return api_rpc_of(api_of(call), call)->does == RPC_WRITES
+               ? rpc == RPC_KV_Txn || rpc == RPC_Maintenance_Alarm ||
+                     rpc == RPC_Auth_Authenticate
+               : rpc != RPC_Lease_LeaseKeepAlive;
+}
+
+static int api_intercept_learner(const struct api *a,
+                                 const struct grpc_call *call)
+{
+    if (api_is_standby(a)) {
+        return standby_serves(call) ? 0 : API_STANDBY;
+    }
+    return learner_serves(api_rpc_of(a, call)) ? 0 : API_LEARNER;
+}
+
 /* Before this member has joined, its store may lack what the client has seen on
  * another member. Range and Txn then use a read index (api_can_read_locally())
  * and writes go through the log, but these methods would respond from the
@@ -78,9 +98,11 @@ static int api_intercept_check(struct api *a, const struct grpc_call *call,
     if (!a->has_joined && needs_store(grpc_call_method(call))) {
         return API_NOT_JOINED;
     }
-    if (replica_is_learner(a->config.replica) &&
-        !learner_serves(api_rpc_of(a, call))) {
-        return API_LEARNER;
+    int err = replica_is_learner(a->config.replica)
+                  ? api_intercept_learner(a, call)
+                  : 0;
+    if (err) {
+        return err;
     }
     if (!text_is_utf8(grpc_call_metadata(call, "client-api-version"))) {
         return API_BAD_API_VERSION;

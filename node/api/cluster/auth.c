@@ -314,6 +314,29 @@ static void auth_login_applied(struct api_call *c)
     api_auth_compare(c);
 }
 
+static bool api_auth_is_cut_off(const struct api *a)
+{
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    return callbacks->is_cut_off && callbacks->is_cut_off(callbacks->ctx);
+}
+
+/* The entry of a login changes only the tokens in memory. So a standby can
+ * apply it without the log, but no other member then knows a simple token. */
+static void api_auth_apply_locally(struct api_call *c, struct slice entry)
+{
+    struct api *a = c->api;
+    int err = auth_apply(apply_auth(a->config.apply), ENTRY_AUTHENTICATE, entry,
+                         &(struct auth_caller){0},
+                         replica_status(a->config.replica)->applied,
+                         api_now_ms(a), &c->out.body);
+    c->out.revision = mvcc_revision(*a->mvcc);
+    if (err) {
+        api_fail(c->call, err);
+    } else {
+        auth_login_applied(c);
+    }
+}
+
 static void propose_token(struct password_job *s)
 {
     static const char letters[] =
@@ -331,8 +354,12 @@ static void propose_token(struct password_job *s)
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
                     slice_of(prefix, sizeof prefix));
-    api_propose(&l->job.base, ENTRY_AUTHENTICATE, buf_slice(&entry),
-                auth_login_applied);
+    if (api_auth_is_cut_off(s->base.api)) {
+        api_auth_apply_locally(&s->base, buf_slice(&entry));
+    } else {
+        api_propose(&s->base, ENTRY_AUTHENTICATE, buf_slice(&entry),
+                    auth_login_applied);
+    }
     buf_release(&entry);
 }
 
@@ -410,5 +437,9 @@ void api_auth_authenticate(struct grpc_call *call, struct slice message)
     struct login *l = api_call_new_sized(call, sizeof *l);
     l->job.name = fields[AUTHENTICATE_REQUEST_NAME];
     l->job.given = fields[AUTHENTICATE_REQUEST_PASSWORD];
-    api_read(&l->job.base, api_auth_compare);
+    if (api_auth_is_cut_off(api_of(call))) {
+        api_auth_compare(&l->job.base);
+    } else {
+        api_read(&l->job.base, api_auth_compare);
+    }
 }

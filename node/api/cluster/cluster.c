@@ -2,6 +2,8 @@
 #include "internal.h"
 #include "proto/proto.h"
 
+/* Patroni and other clients take their endpoints from this list, even those of
+ * learners. So only a standby lists the client URLs of standbys. */
 Pb__Member **api_members(struct api *a, struct arena *arena)
 {
     const struct members *ms = a->config.members;
@@ -16,8 +18,10 @@ Pb__Member **api_members(struct api *a, struct arena *arena)
         to->peerurls = from->peer_urls;
         to->n_peerurls = from->peer_url_count;
         to->clienturls = from->client_urls;
-        to->n_clienturls = from->client_url_count;
+        to->n_clienturls =
+            from->is_standby && !api_is_standby(a) ? 0 : from->client_url_count;
         to->islearner = from->is_learner;
+        to->isstandby = from->is_standby;
         list[i] = to;
     }
     return list;

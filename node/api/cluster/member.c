@@ -71,6 +71,17 @@ int api_check_strict(struct api *a, const struct member_change *c)
 
 /* ---- the entry ---- */
 
+/* Standbys are exempt from --max-learners. The entry raises the limit instead
+ * of changing the count, so that older versions decide the same. */
+static long long member_learners_max(const struct api *a,
+                                     const struct member *added)
+{
+    return added->is_standby || a->config.learners_max > MEMBERS_MAX
+               ? MEMBERS_MAX
+               : a->config.learners_max +
+                     members_count_standbys(a->config.members);
+}
+
 void api_propose_change(struct api *a, const struct member_change *change,
                         struct replica_proposal *p)
 {
@@ -84,8 +95,7 @@ void api_propose_change(struct api *a, const struct member_change *change,
                    (unsigned long long)m.id);
     } else if (m.is_learner) {
         char limit[24];
-        snprintf(limit, sizeof limit, "%lld",
-                 (long long)a->config.learners_max);
+        snprintf(limit, sizeof limit, "%lld", member_learners_max(a, &m));
         member_change_setting_json(&m, MEMBER_CHANGE_LEARNERS, limit, &json);
     } else if (change->type != RAFT_CONF_REMOVE_NODE) {
         member_to_json(&m, false, &json);
@@ -225,6 +235,22 @@ uint64_t api_new_member_id(const struct member *m)
     return member_id_of(m->peer_urls, m->peer_url_count, now);
 }
 
+/* False: another member would forget the standby's role, and the call is ended.
+ */
+static bool member_check_standbys(struct grpc_call *call)
+{
+    const struct api_callbacks *callbacks = &api_of(call)->config.callbacks;
+    struct buf why = BUF_INIT(SIZE_MAX);
+    int err = callbacks->check_standbys
+                  ? callbacks->check_standbys(callbacks->ctx, &why)
+                  : 0;
+    if (err) {
+        grpc_finish(call, GRPC_FAILED_PRECONDITION, buf_text(&why));
+    }
+    buf_release(&why);
+    return err == 0;
+}
+
 void api_member_add(struct grpc_call *call, struct slice message)
 {
     Pb__MemberAddRequest *rq =
@@ -232,11 +258,18 @@ void api_member_add(struct grpc_call *call, struct slice message)
     if (!rq) {
         return;
     }
-    struct member_change c = {.type = rq->islearner ? RAFT_CONF_ADD_LEARNER
-                                                    : RAFT_CONF_ADD_NODE};
-    if (!member_take_urls(grpc_call_arena(call), rq->peerurls, rq->n_peerurls,
-                          &c.member)) {
+    bool is_standby = rq->n_peerurls == 0 && rq->n_standbyurls;
+    struct member_change c = {.type = rq->islearner || is_standby
+                                          ? RAFT_CONF_ADD_LEARNER
+                                          : RAFT_CONF_ADD_NODE,
+                              .member.is_standby = is_standby};
+    if (!member_take_urls(
+            grpc_call_arena(call), is_standby ? rq->standbyurls : rq->peerurls,
+            is_standby ? rq->n_standbyurls : rq->n_peerurls, &c.member)) {
         api_fail(call, API_BAD_MEMBER_URLS);
+        return;
+    }
+    if (is_standby && !member_check_standbys(call)) {
         return;
     }
     c.member.id = api_new_member_id(&c.member);

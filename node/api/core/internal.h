@@ -189,6 +189,7 @@ void api_encode_ids(struct api *a);
 
 /* ---- rpc.c ---- */
 bool api_is_leader(const struct api *a);
+bool api_is_standby(const struct api *a);
 
 /* ---- status.c ---- */
 /* Counts a rejection, and returns the buffer for its text. */

@@ -43,3 +43,12 @@ bool api_is_leader(const struct api *a)
 {
     return replica_status(a->config.replica)->role == RAFT_LEADER;
 }
+
+bool api_is_standby(const struct api *a)
+{
+    const struct member *self =
+        replica_is_learner(a->config.replica)
+            ? members_find(a->config.members, a->config.member_id)
+            : NULL;
+    return self && self->is_standby;
+}

@@ -489,7 +489,8 @@ void api_kv_range(struct grpc_call *call, struct slice message)
     }
     struct api *a = api_of(call);
     int err = api_check_range(&range);
-    if (!range.serializable && replica_is_learner(a->config.replica)) {
+    if (!range.serializable && replica_is_learner(a->config.replica) &&
+        !api_is_standby(a)) {
         /* As api_intercept() does for other methods; this error precedes those
          * of the request. */
         err = API_LEARNER;

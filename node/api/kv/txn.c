@@ -65,7 +65,10 @@ static void api_txn_serve(struct grpc_call *call, struct slice message,
     if (has_waited) {
         api_grown(call);
     }
-    int err = api_check_quota(a, apply_cost_txn(txn));
+    bool writes = !is_read_only(txn);
+    int err = writes && api_is_standby(a)
+                  ? API_STANDBY
+                  : api_check_quota(a, apply_cost_txn(txn));
     err = err ? err : api_check_txn(txn, a->config.txn_ops_max);
     err = err ? err : api_check_overlap(txn->success, txn->n_success);
     err = err ? err : api_check_overlap(txn->failure, txn->n_failure);
@@ -73,7 +76,7 @@ static void api_txn_serve(struct grpc_call *call, struct slice message,
         api_fail(call, err);
         return;
     }
-    if (!is_read_only(txn)) {
+    if (writes) {
         const struct apply_write w = {.txn = txn, .message = message};
         api_write(api_call_new(call), &w, api_respond_applied);
         return;

@@ -102,8 +102,9 @@ static int alarm_check_request(struct grpc_call *call, const uint64_t *numbers)
         numbers[ALARM_REQUEST_ALARM] > PB__ALARM_TYPE__CORRUPT) {
         return API_BAD_ALARM;
     }
-    return action == PB__ALARM_REQUEST__ALARM_ACTION__GET
-               ? 0
+    return action == PB__ALARM_REQUEST__ALARM_ACTION__GET ? 0
+           : api_is_standby(api_of(call))
+               ? API_STANDBY
                : api_authorize_admin(api_of(call), call);
 }
 

@@ -129,7 +129,12 @@ static uint32_t findings_check_links(struct findings *f)
             if ((findings_lacks_link(a, b) || findings_lacks_link(b, a)) &&
                 f->result->members[a - v->members]->silent_s == 0 &&
                 f->result->members[b - v->members]->silent_s == 0) {
-                findings_add(f, FINDING_LINK_DOWN, b, a->name, NULL);
+                findings_add(
+                    f, FINDING_LINK_DOWN, b, a->name,
+                    a->lag || b->lag
+                        ? "a standby falls behind while it cannot reach the "
+                          "leader"
+                        : "the two members cannot be part of the same quorum");
                 counts &= !is_counted[b - v->members];
             }
         }
@@ -153,6 +158,7 @@ static void findings_list_members(struct findings *f)
         row->peer_url = findings_clean(f, m->peer_url);
         row->is_healthy = findings_is_healthy(v, m);
         row->silent_s = findings_silent_s(v, m);
+        row->lag = m->lag;
         if (m->report) {
             row->version = findings_clean(
                 f, arena_printf(f->arena, "cofre %s", m->report->version));
@@ -179,10 +185,25 @@ static void findings_add_unready(struct findings *f,
     }
 }
 
+static void findings_add_down(struct findings *f, const struct survey_member *m,
+                              const char *span)
+{
+    findings_add(
+        f,
+        !m->lag && findings_is_unlisted(f->view, m) ? FINDING_MEMBER_UNLISTED
+                                                    : FINDING_MEMBER_DOWN,
+        m, span,
+        m->lag          ? "this standby's data is not being updated"
+        : m->is_learner ? "this learner prevents other members from joining"
+                        : "it counts as a failed voter");
+}
+
 static void findings_check_members(struct findings *f, bool has_majority)
 {
     const struct survey_view *v = f->view;
+    enum { BEHIND_MS = 10000 };
     const char *names = "", *times = "";
+    const struct survey_member *own_standby = NULL;
     EACH_MEMBER(m, v) {
         uint64_t silent_s = f->result->members[m - v->members]->silent_s;
         const char *span = findings_span(f, silent_s),
@@ -208,30 +229,29 @@ static void findings_check_members(struct findings *f, bool has_majority)
                                                   : FINDING_TLS_MISSING,
                          m, v->own->plaintext_urls, NULL);
         }
-        if (m->is_reachable && m->slow_cause) {
+        if (m->is_reachable && m->slow_cause && !m->lag) {
             findings_add(f, FINDING_MEMBER_SLOW, m, m->slow_cause, NULL);
         }
+        if (m->lag && m->lag->ms >= BEHIND_MS && silent_s == 0) {
+            findings_add(f, FINDING_STANDBY_BEHIND, m,
+                         findings_span(f, (uint64_t)m->lag->ms / 1000), NULL);
+        }
+        own_standby = m->lag && m->report == v->own ? m : own_standby;
         /* Without a majority no member can be removed. */
         if (silent_s && !has_majority && !m->is_learner) {
             names = arena_printf(f->arena, "%s%s%s", names, comma, m->name);
             times = arena_printf(f->arena, "%s%s%s for %s", times, comma,
                                  m->name, span);
         } else if (silent_s && has_majority) {
-            findings_add(
-                f,
-                findings_is_unlisted(v, m) ? FINDING_MEMBER_UNLISTED
-                                           : FINDING_MEMBER_DOWN,
-                m, span,
-                m->is_learner
-                    ? "this learner prevents other members from joining"
-                    : "it counts as a failed voter");
+            findings_add_down(f, m, span);
         }
     }
     if (!has_majority && v->own->plaintext_urls[0] == '\0') {
         /* A single voter can lack only the vote of its witness. */
-        findings_add(f, FINDING_NO_MAJORITY, NULL,
-                     *names ? times : "the witness",
-                     *names ? names : "the witness storage");
+        findings_add(
+            f, own_standby ? FINDING_STANDBY_CUT_OFF : FINDING_NO_MAJORITY,
+            own_standby, *names ? times : "the witness",
+            *names ? names : "the witness storage");
     }
 }
 

@@ -26,6 +26,7 @@ struct survey_member {
     uint64_t id;
     const char *name, *peer_url;
     bool is_learner;
+    Pbf__Lag *lag;     /* NULL: it is not a standby */
     bool is_reachable; /* connected, and it has responded to the last request */
     /* For a member that sends no reports: "etcd" or "cofre 0.1". NULL: it sends
      * them, or it has not been asked yet. */
@@ -48,6 +49,7 @@ enum finding_kind {
     FINDING_TLS_MISSING,
     FINDING_PLAINTEXT_REFUSED,
     FINDING_NO_MAJORITY,
+    FINDING_STANDBY_CUT_OFF,
     FINDING_NO_LEADER,
     FINDING_CORRUPT,
     FINDING_NO_SPACE,
@@ -60,6 +62,7 @@ enum finding_kind {
     FINDING_WITNESS_UNAVAILABLE,
     FINDING_WITNESS_IN_USE,
     FINDING_NO_WITNESS,
+    FINDING_STANDBY_BEHIND,
     FINDING_WRITES_SET_ASIDE,
     FINDING_QUOTA,
     FINDING_PREFIX_QUOTA,

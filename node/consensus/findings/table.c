@@ -46,6 +46,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
          "the cluster has no leader and cannot accept writes",
          "start {2}, or repair the network; if the loss is permanent, go to a "
          "surviving host and run: cofre-recover"},
+    [FINDING_STANDBY_CUT_OFF] =
+        {"standby_cut_off", FINDING_CRITICAL,
+         "the standby {name} has no response from {1}",
+         "its data is not being updated, and it serves only serializable reads",
+         "repair the network or the main site; if that site is permanently "
+         "lost, stop or isolate its hosts, and then run: cofre-recover"},
     [FINDING_NO_LEADER] =
         {"no_leader", FINDING_CRITICAL,
          "a majority of the voters is reachable, but no leader has been "
@@ -89,8 +95,7 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
          "if it is catching up, wait; otherwise, check the disk on {name} and "
          "its network connection to the leader"},
     [FINDING_LINK_DOWN] = {"link_down", FINDING_WARNING,
-                           "{name} has no connection to {1}",
-                           "the two members cannot be part of the same quorum",
+                           "{name} has no connection to {1}", "{2}",
                            "check the network, and the peer URLs and "
                            "certificates of both members"},
     [FINDING_WITNESS_NOT_SET] =
@@ -118,6 +123,11 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
                             "writes will stop if either voter fails",
                             "add a third host, or restart both members with "
                             "COFRE_WITNESS or --witness"},
+    [FINDING_STANDBY_BEHIND] =
+        {"standby_behind", FINDING_WARNING, "the standby {name} is {1} behind",
+         "if the main site is lost, writes from that time may be lost",
+         "if it is catching up, wait; otherwise, check the disk on {name} and "
+         "the network between the sites"},
     [FINDING_WRITES_SET_ASIDE] =
         {"writes_set_aside", FINDING_WARNING,
          "the previous data of {name} contains {1}, which the cluster does not "

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
@@ -83,6 +84,20 @@ void formation_expect(const struct members *expected, const char *token,
     }
 }
 
+const struct member *formation_find_host(const struct members *expected,
+                                         const struct member *m)
+{
+    for (uint32_t i = 0; i < expected->count; i++) {
+        const struct member *host = &expected->list[i];
+        for (uint32_t k = 0; k < m->peer_url_count; k++) {
+            if (address_place_equal(m->peer_urls[k], host->peer_urls[0])) {
+                return host;
+            }
+        }
+    }
+    return NULL;
+}
+
 static bool formation_is_first(const struct formation *f,
                                const struct member *host)
 {
@@ -118,6 +133,16 @@ static void formation_count_waiting(const struct formation *f,
     }
 }
 
+static void formation_print_host(const struct member *host,
+                                 const struct formation_report *r,
+                                 struct buf *out)
+{
+    buf_printf(out, " %s", host->name);
+    if (r->why) {
+        buf_printf(out, " (%s)", r->why);
+    }
+}
+
 static void formation_look(const struct formation *f,
                            const struct formation_report *reports,
                            struct formation_round *ret)
@@ -132,10 +157,7 @@ static void formation_look(const struct formation *f,
         if (host == f->self) {
             ret->present.list[ret->present.count++] = f->volume;
         } else if (r->state != FORMATION_WAITING) {
-            buf_printf(&ret->missing, " %s", host->name);
-            if (r->why) {
-                buf_printf(&ret->missing, " (%s)", r->why);
-            }
+            formation_print_host(host, r, &ret->missing);
         } else if (strcmp(r->expects, f->expects) != 0) {
             buf_printf(&ret->differing, " %s (%s)", host->name, r->expects);
         } else {
@@ -409,6 +431,35 @@ formation_find_self(const struct formation *f,
     return by_name;
 }
 
+/* A host that is not in the cluster yet. Voters at two sites would make writes
+ * depend on the link between them, so only an operator brings that about. */
+static enum formation_action formation_add(const struct formation *f,
+                                           struct formation_decision *d)
+{
+    const struct members *ms = &d->cluster->members;
+    uint32_t near_count = 0, far_count = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct member *host =
+            formation_find_host(f->expected, &ms->list[i]);
+        if (!ms->list[i].is_learner) {
+            bool is_near = host && host->is_standby == f->self->is_standby;
+            near_count += is_near;
+            far_count += !is_near;
+        }
+    }
+    if (f->self->is_standby) {
+        return far_count ? FORMATION_ADD_STANDBY : FORMATION_ADD;
+    }
+    if (near_count == 0 && f->has_seen_standby) {
+        buf_append_str(
+            &d->why, "the cluster's voters are at another site; to join as a "
+                     "standby, list them in COFRE_STANDBY_OF; to join as a "
+                     "voter, add them to the host list; then restart the node");
+        return FORMATION_WAIT;
+    }
+    return FORMATION_ADD;
+}
+
 static enum formation_action
 formation_join(const struct formation *f,
                const struct formation_report *reports,
@@ -443,7 +494,7 @@ formation_join(const struct formation *f,
         return FORMATION_WAIT;
     }
     if (m == NULL) {
-        return FORMATION_ADD;
+        return formation_add(f, d);
     }
     if (!formation_has_url(m, f->self)) {
         buf_printf(
@@ -458,6 +509,19 @@ formation_join(const struct formation *f,
     return FORMATION_REPLACE;
 }
 
+static void formation_wait_for_main_site(const struct formation *f,
+                                         const struct formation_report *reports,
+                                         struct buf *why)
+{
+    buf_append_str(why, "a standby cannot bootstrap or restore a cluster; "
+                        "waiting for the main site at");
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        if (!f->expected->list[i].is_standby) {
+            formation_print_host(&f->expected->list[i], &reports[i], why);
+        }
+    }
+}
+
 void formation_decide(struct formation *f,
                       const struct formation_report *reports, uint64_t now_ms,
                       struct formation_decision *ret)
@@ -466,8 +530,21 @@ void formation_decide(struct formation *f,
     f->rounds++;
     ret->cluster = formation_find_cluster(f, reports, &ret->why);
     if (ret->cluster) {
+        f->has_seen_standby |=
+            members_count_standbys(&ret->cluster->members) > 0;
         ret->action = formation_join(f, reports, ret);
-    } else if (ret->why.size == 0) {
+    } else if (ret->why.size) {
+        return;
+    } else if (f->self->is_standby) {
+        formation_wait_for_main_site(f, reports, &ret->why);
+    } else if (f->has_moved_away) {
+        buf_append_str(&ret->why, "the cluster has continued on other hosts "
+                                  "without this node; list them in "
+                                  "COFRE_STANDBY_OF or in the host list, or "
+                                  "move member.removed-* out of "
+                                  "the data directory to bootstrap a new "
+                                  "cluster; then restart the node");
+    } else {
         struct formation_round round;
         formation_look(f, reports, &round);
         ret->action = formation_form(f, reports, &round, now_ms, &ret->why);

@@ -18,6 +18,9 @@
  * If the cluster begins with a backup, each bootstrap member then reads its
  * backups and reports the state that it can restore. The host with the newest
  * state makes a cluster of one member from it, and the others join.
+ *
+ * A standby host never bootstraps. It joins as a standby, unless all voters are
+ * at its own site, as they are after a recovery there.
  */
 #ifndef FORMATION_FORMATION_H
 #define FORMATION_FORMATION_H
@@ -89,8 +92,9 @@ void formation_report_release(struct formation_report *r);
 
 /* A host without data. */
 struct formation {
-    const struct members
-        *expected;             /* hosts of --initial-cluster, and this host */
+    /* The hosts of --initial-cluster and --standby-of, and this host. With
+     * --standby-of, those at this host's site have `is_standby`. */
+    const struct members *expected;
     const struct member *self; /* this host's element of `expected` */
     char *expects;
     bool restores; /* the new cluster begins with a backup */
@@ -106,6 +110,10 @@ struct formation {
     uint64_t called_ms;
     /* This host was removed from a cluster whose hosts it does not expect. */
     bool has_former_members;
+    /* The same for one of several hosts. They must not start an empty cluster
+     * where clients expect the old one. */
+    bool has_moved_away;
+    bool has_seen_standby; /* in a report, or among the former members */
     /* The report of the member that has connected, or of a former one; NULL:
      * none. */
     const struct formation_report *caller;
@@ -116,18 +124,23 @@ struct formation {
 void formation_expect(const struct members *expected, const char *token,
                       bool restores, struct buf *out);
 
+/* The expected host with this member's peer URL; NULL: none has it. */
+const struct member *formation_find_host(const struct members *expected,
+                                         const struct member *m);
+
 enum formation_action {
     FORMATION_WAIT,
     FORMATION_BOOTSTRAP,    /* start as one of the first members */
     FORMATION_READ_BACKUPS, /* set formation.backup */
     FORMATION_RESTORE,      /* make a cluster of one member from the backup */
     FORMATION_ADD,          /* have the cluster add this host as a learner */
-    FORMATION_REPLACE,      /* the same, in place of member `old` */
+    FORMATION_ADD_STANDBY,
+    FORMATION_REPLACE, /* as ADD, but in place of member `old` */
 };
 
 struct formation_decision {
     enum formation_action action;
-    /* ADD, REPLACE: the report of a member of the cluster */
+    /* ADD, ADD_STANDBY, REPLACE: the report of a member of the cluster */
     const struct formation_report *cluster;
     /* FOUND: the first members, if they differ from the expected hosts */
     const struct members *first_members;

@@ -363,6 +363,13 @@ bool raft_hears_leader(const struct raft *r)
                               r->election_elapsed < r->election_timeout);
 }
 
+void raft_forget_silent_leader(struct raft *r)
+{
+    if (!raft_hears_leader(r)) {
+        set_leader(r, 0);
+    }
+}
+
 bool raft_election_in_lease(const struct raft *r)
 {
     return r->config.check_quorum && r->leader != 0 &&

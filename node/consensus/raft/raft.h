@@ -515,6 +515,8 @@ void raft_get_status(const struct raft *r, struct raft_status *ret_status);
 /* Whether the leader was heard within the election timeout. A member that may
  * not campaign, such as a learner, keeps its leader even if it was not. */
 bool raft_hears_leader(const struct raft *r);
+/* Such a member has no leader after this, until it hears from one again. */
+void raft_forget_silent_leader(struct raft *r);
 /* Single fields of the status, since every request needs them. */
 bool raft_is_learner(const struct raft *r);
 uint64_t raft_term(const struct raft *r);

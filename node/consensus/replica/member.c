@@ -66,6 +66,15 @@ bool members_is_removed(const struct members *ms, uint64_t id)
     return false;
 }
 
+uint32_t members_count_standbys(const struct members *ms)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        count += ms->list[i].is_standby;
+    }
+    return count;
+}
+
 const struct member *members_find_urls(const struct members *ms,
                                        char *const *urls, uint32_t count)
 {
@@ -87,6 +96,7 @@ struct member member_copy(const struct member *m)
         .client_urls = urls_copy(m->client_urls, m->client_url_count),
         .client_url_count = m->client_url_count,
         .is_learner = m->is_learner,
+        .is_standby = m->is_standby,
     };
 }
 

@@ -239,7 +239,7 @@ void member_change_apply(struct members *ms, const struct member_change *c)
         return;
     }
     if (c->promote) {
-        known->is_learner = false;
+        known->is_learner = known->is_standby = false;
         return;
     }
     if (known) { /* new peer URLs; its published attributes stay */
@@ -247,6 +247,7 @@ void member_change_apply(struct members *ms, const struct member_change *c)
         next.client_urls = known->client_urls;
         next.client_url_count = known->client_url_count;
         next.is_learner = known->is_learner;
+        next.is_standby = known->is_standby;
     } else {
         next.is_learner = c->type == RAFT_CONF_ADD_LEARNER;
     }

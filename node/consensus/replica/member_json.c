@@ -32,6 +32,9 @@ static void member_json_begin(const struct member *m, bool with_attributes,
     if (m->is_learner) {
         buf_append_str(out, ",\"isLearner\":true");
     }
+    if (m->is_standby) {
+        buf_append_str(out, ",\"isStandby\":true");
+    }
     if (with_attributes && m->name && m->name[0]) {
         buf_append_str(out, ",\"name\":");
         text_json_string(out, slice_str(m->name));
@@ -113,6 +116,8 @@ int member_read_json(const json_t *from, struct member *m)
     const char *name = json_string_value(json_object_get(from, "name"));
     m->name = mem_strdup(name ? name : "");
     m->is_learner = json_is_true(json_object_get(from, "isLearner"));
+    m->is_standby =
+        m->is_learner && json_is_true(json_object_get(from, "isStandby"));
     return err;
 }
 

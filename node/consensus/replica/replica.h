@@ -37,6 +37,9 @@ struct member {
     char **client_urls;
     uint32_t client_url_count;
     bool is_learner;
+    /* A learner at another site, which only an operator promotes. The other
+     * members never wait for it. */
+    bool is_standby;
 };
 
 struct members {
@@ -51,6 +54,7 @@ struct members {
 void members_release(struct members *ms);
 struct member *members_find(const struct members *ms, uint64_t id);
 bool members_is_removed(const struct members *ms, uint64_t id);
+uint32_t members_count_standbys(const struct members *ms);
 /* Adds a copy of `m`; replaces a member of the same id. */
 void members_put(struct members *ms, const struct member *m);
 /* Removes the member and adds its id to `removed`. */
@@ -81,7 +85,8 @@ int members_parse(const char *initial_cluster, const char *token,
                   struct members *ret_members, const char **ret_text);
 /* etcd's JSON of a member, in conf changes, in the store and in /members:
  *   {"id":N,"peerURLs":[..],"isLearner":true?,"name":"..","clientURLs":[..]}
- * `with_attributes` false leaves out name and clientURLs. */
+ * A standby also has "isStandby":true, which etcd ignores. `with_attributes`
+ * false leaves out name and clientURLs. */
 void member_to_json(const struct member *m, bool with_attributes,
                     struct buf *out);
 /* Parses the above. *ret_promote, which may be NULL: the JSON has

@@ -99,6 +99,7 @@ struct config {
     struct url_list initial_advertise_peer_urls;
     struct url_list advertise_client_urls;
     char *initial_cluster; /* "": boot_discover() sets it */
+    struct url_list standby_of;
     char *initial_cluster_state;
     char *initial_cluster_token;
     /* A feature sets these two if it finds the first members. Those that it

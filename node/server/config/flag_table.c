@@ -143,6 +143,10 @@ static const struct flag core_flags[] = {
     {"initial-cluster-token", "etcd-cluster",
      "token that distinguishes this cluster from others with the same URLs",
      AT(initial_cluster_token), FLAG_STRING, FLAG_WORKS, 0, FLAGS_CLUSTER},
+    {"standby-of", "",
+     "peer URLs of the hosts at the main site; the node joins their cluster as "
+     "a read-only standby. Requires --initial-cluster-state=auto",
+     AT(standby_of), FLAG_URLS, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"advertise-client-urls", "http://localhost:2379",
      "client URLs to advertise to clients and the rest of the cluster",
      AT(advertise_client_urls), FLAG_URLS, FLAG_WORKS, 0, FLAGS_CLUSTER},

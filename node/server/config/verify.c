@@ -123,6 +123,30 @@ static void config_verify_address_space(const struct config *c)
     }
 }
 
+static int config_verify_standby(const struct config *c, struct buf *why)
+{
+    const struct url_list *own = &c->initial_advertise_peer_urls;
+    for (uint32_t i = 0; i < c->standby_of.count; i++) {
+        for (uint32_t k = 0; k < own->count; k++) {
+            if (address_place_equal(c->standby_of.urls[i], own->urls[k])) {
+                buf_printf(why,
+                           "--standby-of must list only the other site's "
+                           "hosts, but %s is this node",
+                           own->urls[k]);
+                return ERR_INVALID;
+            }
+        }
+    }
+    if (c->standby_of.count && !c->force_new_cluster &&
+        strcmp(c->initial_cluster_state, "auto") != 0) {
+        buf_append_str(why,
+                       "--standby-of requires --initial-cluster-state=auto");
+        return ERR_INVALID;
+    }
+    return config_verify_check_advertise(&c->standby_of, "standby-of",
+                                         "\"host:port\"", why);
+}
+
 int config_verify(struct config *c, struct buf *why)
 {
     config_secure_defaults(c);
@@ -195,6 +219,7 @@ int config_verify(struct config *c, struct buf *why)
                    c->free_space_disk_share);
         err = ERR_INVALID;
     }
+    err = err ? err : config_verify_standby(c, why);
     err = err ? err : config_check_features(c, why);
     if (err == 0 && !c->initial_cluster[0] && strpbrk(c->name, ",=")) {
         buf_printf(why,

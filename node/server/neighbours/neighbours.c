@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/address.h"
+#include "base/err.h"
 #include "base/log.h"
 #include "limit/limit.h"
 #include "neighbours.h"
@@ -52,11 +53,40 @@ struct neighbour {
 
 struct node_neighbours {
     struct timer *timer;
-    struct members expected; /* --initial-cluster */
+    struct members expected; /* see node_expected_hosts() */
     struct neighbour list[MEMBERS_MAX];
     char trouble[WHY_MAX]; /* see node_neighbours_trouble() */
     uint64_t began_ms, polled_ms;
 };
+
+int node_expected_hosts(const struct config *c, struct members *ret,
+                        const char **ret_why)
+{
+    int err = members_parse(c->initial_cluster, c->initial_cluster_token, ret,
+                            ret_why);
+    for (uint32_t i = 0; err == 0 && i < ret->count; i++) {
+        ret->list[i].is_standby = c->standby_of.count > 0;
+    }
+    for (uint32_t i = 0; err == 0 && i < c->standby_of.count; i++) {
+        char *url = c->standby_of.urls[i];
+        const struct member host = {
+            .id = member_id_of(&url, 1, c->initial_cluster_token),
+            .name = url,
+            .peer_urls = &url,
+            .peer_url_count = 1};
+        const struct member *listed = formation_find_host(ret, &host);
+        if (listed) {
+            members_find(ret, listed->id)->is_standby = false;
+        } else if (ret->count < MEMBERS_MAX) {
+            members_put(ret, &host);
+        } else {
+            members_release(ret);
+            *ret_why = "has too many members";
+            err = ERR_INVALID;
+        }
+    }
+    return err;
+}
 
 /* ---- the report of this host ---- */
 
@@ -416,8 +446,7 @@ void node_neighbours_start(struct node *n)
     struct node_neighbours *all = mem_zalloc(sizeof *all);
     n->host.neighbours = all;
     if (c->initial_cluster[0] &&
-        members_parse(c->initial_cluster, c->initial_cluster_token,
-                      &all->expected, &why) != 0) {
+        node_expected_hosts(c, &all->expected, &why) != 0) {
         log_warn("cannot parse --initial-cluster; not checking for hosts that "
                  "were bootstrapped separately",
                  LOG_STR("error", why),

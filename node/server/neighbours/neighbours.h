@@ -6,8 +6,13 @@
 #include "peer/peer.h"
 #include "replica/replica.h"
 
+struct config;
 struct node;
 
+/* The hosts of --initial-cluster and --standby-of; see formation.expected. The
+ * errors are those of members_parse(). */
+int node_expected_hosts(const struct config *c, struct members *ret,
+                        const char **ret_why);
 void node_host_answer(struct node *n, struct peer_request *rq);
 void node_neighbours_start(struct node *n);
 void node_neighbours_stop(struct node *n);

@@ -15,6 +15,7 @@
 /* ---- peer_hash.c ---- */
 struct peer_hash_answer {
     uint64_t id;
+    bool is_standby;
     /* ERR_FUTURE: the revision is not applied there yet; other errors: no valid
      * response */
     int err;

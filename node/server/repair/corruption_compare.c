@@ -55,12 +55,25 @@ static uint32_t corruption_compare_count(const struct mvcc_hash *own,
     return count;
 }
 
+/* A standby that is down or behind must not prevent a majority. */
+static uint32_t corruption_compare_quorum(const struct mvcc_hash *own,
+                                          const struct peer_hashes *others)
+{
+    uint32_t count = 1;
+    for (uint32_t i = 0; i < others->count; i++) {
+        const struct peer_hash_answer *p = &others->list[i];
+        count += !p->is_standby || corruption_compare_is_comparable(own, p);
+    }
+    return count / 2 + 1;
+}
+
 uint32_t corruption_compare_compaction(uint64_t self,
                                        const struct mvcc_hash *own,
                                        const struct peer_hashes *others,
                                        uint64_t *ret_ids, bool *ret_all)
 {
-    uint32_t quorum = (others->count + 1) / 2 + 1, compared = 0, count = 0;
+    uint32_t quorum = corruption_compare_quorum(own, others), compared = 0,
+             count = 0;
     bool has_right = corruption_compare_count(own, others, own->hash) >= quorum;
     bool differ = false;
     uint32_t right = own->hash;

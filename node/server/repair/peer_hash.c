@@ -89,7 +89,8 @@ static void peer_hash_request_one(struct peer_hash_round *r,
     struct peer_hash_answer *answer = &r->hashes.list[r->hashes.count];
     struct peer_hash_request *a = &r->requests[r->hashes.count++];
     struct url url;
-    *answer = (struct peer_hash_answer){.id = m->id, .err = ERR_UNAVAILABLE};
+    *answer = (struct peer_hash_answer){
+        .id = m->id, .is_standby = m->is_standby, .err = ERR_UNAVAILABLE};
     if (!node_member_url(r->node, m, &url)) {
         return;
     }

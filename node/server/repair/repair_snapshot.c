@@ -53,28 +53,22 @@ bool node_repair_receives_snapshot(const struct node *n, uint64_t *ret_bytes)
     return is_under_way;
 }
 
-/* Lists the connected members. The leader comes last, since it has the most
- * load. */
+/* Lists the connected members. The leader comes after the other voters, since
+ * it has the most load, and before the standbys, which are far away. */
 static uint32_t repair_snapshot_sources(struct node *n,
                                         const struct member **ret)
 {
     uint64_t leader = replica_status(n->replica)->leader;
-    const struct member *last = NULL;
     uint32_t count = 0;
-    for (uint32_t i = 0; i < n->joined.count; i++) {
-        const struct member *m = &n->joined.list[i];
-        if (m->id == n->id || m->peer_url_count == 0 ||
-            !peer_is_active(n->peers, m->id)) {
-            continue;
+    for (int rank = 0; rank < 3; rank++) {
+        for (uint32_t i = 0; i < n->joined.count; i++) {
+            const struct member *m = &n->joined.list[i];
+            if (rank == (m->is_standby ? 2 : m->id == leader) &&
+                m->id != n->id && m->peer_url_count &&
+                peer_is_active(n->peers, m->id)) {
+                ret[count++] = m;
+            }
         }
-        if (m->id == leader) {
-            last = m;
-        } else {
-            ret[count++] = m;
-        }
-    }
-    if (last) {
-        ret[count++] = last;
     }
     return count;
 }

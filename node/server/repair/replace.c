@@ -60,7 +60,7 @@ static const struct member *replace_find_joining(const struct members *ms,
 {
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
-        if (m->is_learner &&
+        if (m->is_learner && !m->is_standby &&
             !member_has_urls(m, old->peer_urls, old->peer_url_count)) {
             return m;
         }
@@ -96,6 +96,7 @@ static void replace_member(struct node *n, const struct member *old,
 {
     const struct members *ms = &n->members;
     const struct member *known = members_find(ms, old->id);
+    bool is_standby = (known ? known : old)->is_standby;
     if (n->stopping || n->repair.lacks_store || old->id == n->id) {
         peer_answer_text(
             rq, REPLACE_UNAVAILABLE,
@@ -119,7 +120,8 @@ static void replace_member(struct node *n, const struct member *old,
                          "a node with this member's ID is still running\n");
     } else if (known && !replace_has_majority(n, known)) {
         peer_answer_text(rq, REPLACE_REJECTED, NO_MAJORITY);
-    } else if (replace_find_joining(ms, old) && !(known && ms->witness)) {
+    } else if (!is_standby && replace_find_joining(ms, old) &&
+               !(known && ms->witness)) {
         /* With a witness, no learner is promoted while a voter is silent: that
          * voter is removed first, and added when it asks again. */
         peer_answer_text(
@@ -133,6 +135,7 @@ static void replace_member(struct node *n, const struct member *old,
             .peer_urls = old->peer_urls,
             .peer_url_count = old->peer_url_count,
             .is_learner = true,
+            .is_standby = is_standby,
         };
         api_replace(n->api, old->id, &learner, replace_on_replaced, h);
     }
@@ -222,7 +225,7 @@ void node_replace_request_promotion(struct node *n)
         r->is_requesting) {
         return;
     }
-    bool is_promoted = n->state.is_promoted;
+    bool is_promoted = n->state.is_promoted && !self->is_standby;
     if (!self->is_learner ||
         (!is_promoted && mvcc_durable_index(n->store.mvcc))) {
         if (!node_aside_is_compared(n)) {

@@ -114,13 +114,17 @@ static int boot_force_append(struct node *n, struct boot_log *log, int type,
                                    proto_conf_change(0, type, id, context));
 }
 
-/* The removed members may have other entries at the following indexes. */
-static int boot_force_begin_epoch(struct node *n, struct boot_log *log)
+/* The removed members may have other entries at the following indexes. A
+ * standby may also have missed many elections, and Patroni ignores a member
+ * whose term is lower than one that it has seen. */
+static int boot_force_begin_epoch(struct node *n, struct boot_log *log,
+                                  bool is_standby)
 {
+    enum { STANDBY_SKIPPED_TERMS = 10000 };
     uint64_t term = log->hard.term > n->state.superseded_term
                         ? log->hard.term
                         : n->state.superseded_term;
-    log->hard.term = term + 1;
+    log->hard.term = term + 1 + (is_standby ? STANDBY_SKIPPED_TERMS : 0);
     log->hard.vote = n->id;
     wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
     return boot_force_append_entry(
@@ -224,7 +228,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     if (err == 0 && has_lost_entries) {
         boot_record_store(n, log);
     }
-    err = err ? err : boot_force_begin_epoch(n, log);
+    err = err ? err : boot_force_begin_epoch(n, log, self->is_standby);
     if (err == 0 && self->is_learner) {
         /* First, because the cluster must always have a voter. */
         char json[96];

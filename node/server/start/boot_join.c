@@ -273,7 +273,7 @@ int boot_join(struct node *n, const struct members *own,
     if (err == 0) {
         int64_t learners = 0;
         for (uint32_t i = 0; i < theirs.count; i++) {
-            learners += theirs.list[i].is_learner;
+            learners += theirs.list[i].is_learner && !theirs.list[i].is_standby;
         }
         err = boot_check_learners(n, learners);
     }

@@ -155,7 +155,8 @@ struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
     s->member_id = n->id;
     s->cluster_id = n->cluster_id;
     /* A learner may be a voter that was replaced and is not promoted yet. With
-     * --initial-cluster-state=auto, every member becomes a voter. */
+     * --initial-cluster-state=auto, every member except a standby becomes a
+     * voter. */
     s->is_promoted |= !self->is_learner || boot_is_automatic(n);
     return a;
 }
@@ -174,7 +175,7 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
     uint32_t not_supported = 0, count = 0;
     for (uint32_t i = 0; i < a->all.count; i++) {
         const struct member *m = &a->all.list[i];
-        if (m->id == a->self.id || m->peer_url_count == 0) {
+        if (m->id == a->self.id || m->is_standby || m->peer_url_count == 0) {
             continue;
         }
         enum replace_result answer = boot_replace_request(a, m);

@@ -72,6 +72,32 @@ static struct formation_backup form_read_backup(void)
     return b;
 }
 
+static bool form_expects_name(const struct form *f, const char *name)
+{
+    for (uint32_t i = 0; i < f->expected.count; i++) {
+        if (strcmp(f->expected.list[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void form_read_former(struct form *f)
+{
+    struct formation *s = &f->state;
+    node_aside_read_members(f->node, &f->former);
+    s->has_seen_standby = members_count_standbys(&f->former) > 0;
+    if (f->expected.count == 1) {
+        return;
+    }
+    for (uint32_t i = 0; i < f->former.count; i++) {
+        const struct member *m = &f->former.list[i];
+        s->has_moved_away |= m->name[0] && !form_expects_name(f, m->name) &&
+                             !formation_find_host(&f->expected, m);
+    }
+    members_release(&f->former);
+}
+
 static int form_begin(struct form *f)
 {
     struct node *n = f->node;
@@ -83,8 +109,7 @@ static int form_begin(struct form *f)
         return err;
     }
     form_list_hosts(c);
-    if (members_parse(c->initial_cluster, c->initial_cluster_token,
-                      &f->expected, &why) != 0) {
+    if (node_expected_hosts(c, &f->expected, &why) != 0) {
         log_error("bootstrap failed", LOG_STR("error", why),
                   LOG_STR("initial-cluster", c->initial_cluster));
         return ERR_INVALID;
@@ -114,14 +139,16 @@ static int form_begin(struct form *f)
             s->self = &f->expected.list[i];
         }
     }
-    if (f->expected.count == 1) {
-        node_aside_read_members(n, &f->former);
-    }
+    form_read_former(f);
     const char *restore = getenv(NODE_RESTORE);
     s->restores = restore && restore[0];
     s->backup = form_read_backup();
     formation_expect(&f->expected, c->initial_cluster_token, s->restores,
                      &expects);
+    /* The other hosts then do not bootstrap either. */
+    buf_append_str(&expects, s->has_moved_away
+                                 ? "; its cluster has continued on other hosts"
+                                 : "");
     s->expects = buf_detach_text(&expects);
     s->began_ms = loop_clock_ms(n->loop);
     return node_state_save(n);
@@ -356,7 +383,8 @@ static void form_log(struct form *f, char *why)
     }
 }
 
-static int form_add(struct form *f, const struct formation_report *cluster)
+static int form_add(struct form *f, const struct formation_report *cluster,
+                    bool is_standby)
 {
     struct node *n = f->node;
     struct buf why = BUF_INIT(WHY_MAX);
@@ -364,10 +392,13 @@ static int form_add(struct form *f, const struct formation_report *cluster)
     uint64_t id;
     if (!f->has_asked) {
         f->has_asked = true;
-        log_info("asking the cluster to add this host as a learner",
+        log_info(is_standby
+                     ? "asking the cluster to add this host as a standby"
+                     : "asking the cluster to add this host as a learner",
                  LOG_ID("cluster-id", cluster->members.cluster_id));
     }
-    int err = form_add_member(n, &cluster->members, &id, &all, &why);
+    int err =
+        form_add_member(n, &cluster->members, is_standby, &id, &all, &why);
     if (err == 0) {
         n->state.history = cluster->lineage.history;
         n->state.is_promoted = true;
@@ -509,7 +540,8 @@ static int form_step(struct form *f)
             err = form_restore(f);
             break;
         case FORMATION_ADD:
-            err = form_add(f, d.cluster);
+        case FORMATION_ADD_STANDBY:
+            err = form_add(f, d.cluster, d.action == FORMATION_ADD_STANDBY);
             break;
         case FORMATION_REPLACE:
             err = form_replace(f, &d);

@@ -8,7 +8,7 @@
 
 struct form {
     struct node *node;
-    struct members expected;       /* --initial-cluster, with this host */
+    struct members expected;       /* see struct formation */
     struct members *first_members; /* see boot_form() */
     struct formation state;
     /* One for each expected host. */
@@ -30,8 +30,8 @@ struct form {
  * their kin have the credentials. */
 /* Adds this host as a learner. *ret_all: the members with the new one. Errors:
  * `why` has the reason. */
-int form_add_member(struct node *n, const struct members *to, uint64_t *ret_id,
-                    struct members *ret_all, struct buf *why);
+int form_add_member(struct node *n, const struct members *to, bool is_standby,
+                    uint64_t *ret_id, struct members *ret_all, struct buf *why);
 int form_remove_member(struct node *n, const struct members *to, uint64_t id,
                        struct buf *why);
 

@@ -92,6 +92,9 @@ static ProtobufCMessage *form_call_any(struct node *n, const struct members *to,
         const struct member *m = &to->list[i];
         struct url url;
         bool has_refused = false;
+        if (m->is_standby) {
+            continue;
+        }
         for (uint32_t k = 0;
              k < m->client_url_count && response == NULL && !has_refused; k++) {
             if (url_parse(m->client_urls[k], &url) != 0) {
@@ -131,22 +134,29 @@ static void form_copy_members(const Pb__MemberAddResponse *r,
                              .client_urls = m->clienturls,
                              .client_url_count = (uint32_t)m->n_clienturls,
                              .is_learner = m->islearner,
+                             .is_standby = m->isstandby,
                          });
     }
 }
 
-int form_add_member(struct node *n, const struct members *to, uint64_t *ret_id,
-                    struct members *ret_all, struct buf *why)
+int form_add_member(struct node *n, const struct members *to, bool is_standby,
+                    uint64_t *ret_id, struct members *ret_all, struct buf *why)
 {
     const struct url_list *own = &n->config->initial_advertise_peer_urls;
     Pb__MemberAddRequest request = PB__MEMBER_ADD_REQUEST__INIT;
-    request.peerurls = (char **)(uintptr_t)own->urls;
-    request.n_peerurls = own->count;
+    request.peerurls = request.standbyurls = (char **)(uintptr_t)own->urls;
+    *(is_standby ? &request.n_standbyurls : &request.n_peerurls) = own->count;
     request.islearner = true;
     Pb__MemberAddResponse *r = (Pb__MemberAddResponse *)form_call_any(
         n, to, RPC_PATH(Cluster, MemberAdd), &request.base,
         &pb__member_add_response__descriptor, why);
     if (r == NULL) {
+        if (is_standby &&
+            strcmp(buf_text(why), PROTO_BAD_MEMBER_URLS_TEXT) == 0) {
+            why->size = 0;
+            buf_append_str(
+                why, "its members do not support standbys; upgrade them first");
+        }
         return ERR_UNAVAILABLE;
     }
     bool is_whole = r->header && r->member;

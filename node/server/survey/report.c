@@ -370,7 +370,8 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->set_aside_path = arena_strdup(arena, aside_path ? aside_path : "");
     r->set_aside_writes = arena_strdup(arena, aside_writes ? aside_writes : "");
     r->key_count = -1;
-    r->knows_limits = true;
+    r->knows_limits = r->knows_standbys = true;
+    r->lag = standby_own_lag(n, arena);
     if (node_lacks_peer_tls(n)) {
         r->plaintext_urls = n->config->initial_advertise_peer_urls.text;
     }

@@ -82,8 +82,10 @@ void revisions_tick(struct node *n)
 {
     struct node_survey *s = n->survey;
     uint64_t differing[MEMBERS_MAX];
-    uint32_t count = 0, agreeing = 1, quorum = (s->peer_count + 1) / 2 + 1;
+    uint32_t count = 0, agreeing = 1, all = 1;
     for (uint32_t i = 0; i < s->peer_count; i++) {
+        all += s->peers[i]->agreement != SURVEY_UNCOMPARED ||
+               !standby_is(n, s->peers[i]->id);
         agreeing += s->peers[i]->agreement == SURVEY_AGREES;
         if (s->peers[i]->agreement == SURVEY_DIFFERS) {
             differing[count++] = s->peers[i]->id;
@@ -95,8 +97,8 @@ void revisions_tick(struct node *n)
         /* Fresh reports of all members show which one is wrong. */
         s->revisions_refresh = node_survey_refresh(n);
     } else if (node_survey_has(n, s->revisions_refresh)) {
-        if (agreeing < quorum) {
-            differing[0] = count >= quorum ? n->id : 0;
+        if (agreeing <= all / 2) {
+            differing[0] = count > all / 2 ? n->id : 0;
             count = 1;
         }
         s->revisions_refresh = 0;

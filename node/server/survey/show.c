@@ -1,5 +1,6 @@
 /* Shows the findings: in the log, cofre.Findings/List, /readyz?verbose,
  * /metrics and the member's status. */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -214,6 +215,26 @@ void node_findings_explain_readiness(void *node, struct buf *out)
     arena_release(&arena);
 }
 
+static void findings_lag_metric(const Pbf__ListResponse *list, bool is_time,
+                                struct buf *out)
+{
+    const char *name =
+        is_time ? "cofre_standby_lag_seconds" : "cofre_standby_lag_revisions";
+    metric_head(out, "gauge", name,
+                is_time
+                    ? "Age of the oldest write that a standby may lack."
+                    : "Number of revisions that a standby is known to lack.");
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Pbf__Lag *lag = list->members[i]->lag;
+        if (lag && lag->ms >= 0) {
+            buf_printf(out, "%s{member_id=\"%" PRIx64 "\"} %.15g\n", name,
+                       list->members[i]->id,
+                       is_time ? (double)lag->ms / 1000
+                               : (double)lag->revisions);
+        }
+    }
+}
+
 void node_findings_metrics(struct node *n, struct buf *out)
 {
     uint32_t counts[FINDING_KINDS] = {0};
@@ -235,5 +256,7 @@ void node_findings_metrics(struct node *n, struct buf *out)
         buf_printf(out, "cofre_findings{finding=\"%s\",severity=\"%s\"} %u\n",
                    row->name, finding_severities[row->severity], counts[kind]);
     }
+    findings_lag_metric(list, true, out);
+    findings_lag_metric(list, false, out);
     arena_release(&arena);
 }

@@ -27,17 +27,21 @@ struct survey_peer {
     uint64_t heard_ms;     /* the member was last reachable, or first listed, at
                               this time */
     uint64_t connected_ms; /* beginning of the connection; 0: there is none */
-    enum survey_program program;    /* kept while the member is down */
-    bool is_identified;             /* `program` is that of this connection */
-    bool knows_limits;              /* valid as long as `program` is */
-    bool has_failed;                /* the last request got no response */
-    Pbf__Report *report;            /* NULL: none on this connection */
-    struct peer_exchange *exchange; /* NULL: no request is under way */
-    enum survey_program probe;      /* the program that would serve it */
+    enum survey_program program; /* kept while the member is down */
+    bool is_identified;          /* `program` is that of this connection */
+    bool knows_limits, knows_standbys; /* valid as long as `program` is */
+    bool has_failed;                   /* the last request got no response */
+    Pbf__Report *report;               /* NULL: none on this connection */
+    struct peer_exchange *exchange;    /* NULL: no request is under way */
+    enum survey_program probe;         /* the program that would serve it */
     /* From its last report, and kept while the member is down, because it will
      * have to apply the same entries; 0: unknown. */
     uint64_t entry_memory_bytes;
     enum survey_agreement agreement; /* of the revisions in `report` */
+    /* From a standby's last report with a lag: its revision, and the time at
+     * which it was up to date, on the loop's clock. Revision 0: there was none.
+     */
+    int64_t standby_revision, standby_current_ms;
     uint64_t asked_ms;
     /* node_survey.refresh at the beginning of the last request, and of the last
      * one that has ended. */
@@ -76,6 +80,23 @@ struct findings_state {
     size_t shown_count;
 };
 
+/* Private to standby.c. */
+struct survey_lag {
+    struct node *node;
+    struct replica_read probe;
+    bool is_reading;
+    uint64_t probe_index; /* the read index that it waits for; 0: none yet */
+    /* The time and this member's revision when the probe began. */
+    int64_t probe_ms, probe_revision;
+    bool is_known;
+    /* The beginning of the last probe that has ended, on the loop's clock. It
+     * is negative if that was before the machine started. */
+    int64_t current_ms;
+    int64_t revisions; /* that the last probe had to wait for */
+    int64_t saved_s;
+    struct notes file;
+};
+
 struct node_survey {
     uint64_t
         probe_refresh; /* the last one that asks for a check of the witness */
@@ -88,6 +109,7 @@ struct node_survey {
     uint64_t situation;      /* hash, see survey_notice_changes() */
     uint64_t hurry_until_ms; /* each tick before this time requests reports */
     struct survey_records records;
+    struct survey_lag lag;
 };
 
 /* survey.c */
@@ -101,6 +123,17 @@ void report_stop(struct node *n);
 void report_merge(struct node *n, const Pbf__Report *other);
 /* The report is allocated in `arena`. */
 Pbf__Report *report_own(struct node *n, struct arena *arena);
+
+/* standby.c */
+void standby_start(struct node *n);
+void standby_stop(struct node *n);
+bool standby_is(const struct node *n, uint64_t id);
+/* Notes the lag in a new report. */
+void standby_note_report(struct survey_peer *p, const Pbf__Report *r);
+/* The lag of this member, or of another one, in `arena`; NULL: it is not a
+ * standby. */
+Pbf__Lag *standby_own_lag(struct node *n, struct arena *arena);
+Pbf__Lag *standby_peer_lag(const struct survey_peer *p, struct arena *arena);
 
 /* revisions.c */
 void revisions_report(struct node *n, Pbf__Report *r);

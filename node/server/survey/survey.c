@@ -85,9 +85,11 @@ static void survey_on_answer(void *ctx, int err, int status,
         p->program = status == 404 ? SURVEY_WITHOUT_USERS : p->probe;
         p->is_identified = true;
         p->knows_limits = report && report->knows_limits;
+        p->knows_standbys = report && report->knows_standbys;
     }
     if (report && !p->has_failed) {
         report_merge(p->node, report);
+        standby_note_report(p, report);
         p->entry_memory_bytes = survey_entry_memory_of(p->node, report);
     }
     survey_set_report(p, report);
@@ -172,6 +174,10 @@ static void survey_update_peers(struct node *n, uint64_t now_ms)
         if (p == NULL) {
             p = s->peers[s->peer_count++] = mem_alloc(sizeof *p);
             *p = (struct survey_peer){.node = n, .id = id, .heard_ms = now_ms};
+            /* Nothing has to wait for a standby to identify itself. */
+            p->knows_limits = p->knows_standbys = ms->list[i].is_standby;
+            p->program =
+                ms->list[i].is_standby ? SURVEY_REPORTS : SURVEY_UNKNOWN;
         }
         for (uint32_t k = 0; k < count && k < MEMBERS_MAX; k++) {
             if (stats[k].id == id && stats[k].active) {
@@ -217,6 +223,7 @@ static struct survey_member survey_member_of(struct node *n,
         .name = m->name[0] ? m->name : url,
         .peer_url = url,
         .is_learner = m->is_learner,
+        .lag = p ? standby_peer_lag(p, arena) : own->lag,
         .is_reachable = is_reachable,
         .program = p ? programs[p->program] : NULL,
         .report = p == NULL      ? own
@@ -375,6 +382,28 @@ int node_survey_check_limits(void *ctx, struct buf *ret_why)
     return err;
 }
 
+int node_survey_check_standbys(void *ctx, struct buf *ret_why)
+{
+    struct node *n = ctx;
+    survey_poll(n);
+    for (uint32_t i = 0; i < n->survey->peer_count; i++) {
+        const struct survey_peer *p = n->survey->peers[i];
+        const struct member *m = members_find(node_known_members(n), p->id);
+        if (!p->knows_standbys) {
+            buf_printf(ret_why,
+                       p->program == SURVEY_UNKNOWN
+                           ? "cofre: member %s is not responding, and may not "
+                             "support standbys; start or remove it first"
+                           : "cofre: member %s does not support standbys; "
+                             "upgrade it first",
+                       m->name[0] || m->peer_url_count == 0 ? m->name
+                                                            : m->peer_urls[0]);
+            return ERR_UNSUPPORTED;
+        }
+    }
+    return 0;
+}
+
 /* ---- the tick ---- */
 
 /* After a change that this member sees, the reports of the others are likely to
@@ -420,6 +449,7 @@ void node_survey_start(struct node *n)
     n->survey->timer = timer_new(n->loop, survey_on_tick, n);
     timer_start(n->survey->timer, TICK_MS, TICK_MS);
     report_start(n);
+    standby_start(n);
 }
 
 void node_survey_stop(struct node *n)
@@ -433,6 +463,7 @@ void node_survey_stop(struct node *n)
         free(s->peers[i]);
     }
     report_stop(n);
+    standby_stop(n);
     node_findings_forget(n);
     timer_free(s->timer);
     free(s);

@@ -19,6 +19,7 @@ int node_survey_find_etcd(void *node);
 int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
 uint64_t node_survey_entry_memory(void *node, uint64_t *refresh);
 int node_survey_check_limits(void *node, struct buf *ret_why);
+int node_survey_check_standbys(void *node, struct buf *ret_why);
 /* Makes the present reports of the other members outdated. */
 uint64_t node_survey_refresh(struct node *n);
 /* Whether the reports have arrived that node_survey_refresh() has asked for. */
@@ -45,6 +46,11 @@ void node_report_answer(struct node *n, struct slice request,
                         struct peer_request *rq);
 /* The callback of `api`. */
 void node_report_backup(void *node, int64_t revision);
+
+/* standby.c */
+void node_standby_tick(struct node *n);
+/* The callback of `api`. */
+bool node_standby_is_cut_off(void *node);
 
 /* member_status.c */
 void node_status_answer(struct node *n, struct peer_request *rq);

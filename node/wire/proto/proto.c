@@ -341,7 +341,8 @@ int proto_decode_delete(struct slice message, struct proto_delete *ret)
 
 bool proto_is_learner_text(const char *text)
 {
-    return text && strcmp(text, PROTO_LEARNER_TEXT) == 0;
+    return text && (strcmp(text, PROTO_LEARNER_TEXT) == 0 ||
+                    strcmp(text, PROTO_STANDBY_TEXT) == 0);
 }
 
 bool proto_is_api_error(const char *text)

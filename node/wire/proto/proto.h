@@ -154,15 +154,18 @@ int proto_decode_delete(struct slice message, struct proto_delete *ret);
 int proto_decode_watch_create(struct slice message,
                               struct proto_watch_create *ret);
 
-/* A learner rejects most calls with this text, without executing them, so the
- * caller may send them to another member, writes as well. `text` may be
- * NULL. */
+/* A learner or a standby rejects calls with these texts, without executing
+ * them, so the caller may send them to another member, writes as well. `text`
+ * may be NULL. */
 #define PROTO_LEARNER_TEXT "etcdserver: rpc not supported for learner"
+#define PROTO_STANDBY_TEXT \
+    "cofre: this member is a read-only standby; send writes to the main site"
 bool proto_is_learner_text(const char *text);
 
 /* The texts of api/status.h that other modules send or compare. etcd's API
  * gives many errors one gRPC code, and identifies each by its text. */
 #define PROTO_AUTH_OFF_TEXT "etcdserver: authentication is not enabled"
+#define PROTO_BAD_MEMBER_URLS_TEXT "etcdserver: given member URLs are invalid"
 #define PROTO_BAD_TOKEN_TEXT "etcdserver: invalid auth token"
 #define PROTO_COMPACTED_TEXT \
     "etcdserver: mvcc: required revision has been compacted"

@@ -1,5 +1,6 @@
 #include "findings.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -28,10 +29,28 @@ static void cli_findings_line(struct buf *out, const char *label,
     buf_append_byte(out, '\n');
 }
 
+static void cli_findings_standby(struct buf *out, const Pbf__Member *m)
+{
+    buf_append_str(out, "standby ");
+    top_text(out, slice_str(m->name), TEXT_COLUMNS);
+    if (m->lag->ms < 0) {
+        buf_append_str(out, ": lag unknown\n");
+    } else {
+        buf_printf(out, ": %" PRId64 " revision%s and %.1f s behind\n",
+                   m->lag->revisions, m->lag->revisions == 1 ? "" : "s",
+                   (double)m->lag->ms / 1000);
+    }
+}
+
 void cli_findings_print_list(const Pbf__ListResponse *list)
 {
     struct buf out = BUF_INIT(SIZE_MAX);
     cli_findings_line(&out, "", list->summary);
+    for (size_t i = 0; i < list->n_members; i++) {
+        if (list->members[i]->lag) {
+            cli_findings_standby(&out, list->members[i]);
+        }
+    }
     for (size_t i = 0; i < list->n_findings; i++) {
         const Pbf__Finding *f = list->findings[i];
         top_text(&out, slice_str(f->severity), TEXT_COLUMNS);
@@ -67,6 +86,19 @@ void cli_findings_json(struct buf *out, const Pbf__ListResponse *list)
         cli_json_message(out, &list->findings[i]->base, true);
     }
     buf_append_byte(out, ']');
+    size_t standby_count = 0;
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Pbf__Member *m = list->members[i];
+        if (m->lag) {
+            buf_append_str(out, standby_count++ ? ",{\"name\":"
+                                                : ",\"standbys\":[{\"name\":");
+            cli_json_string(out, slice_str(m->name));
+            buf_printf(out,
+                       ",\"lag_revisions\":%" PRId64 ",\"lag_ms\":%" PRId64 "}",
+                       m->lag->revisions, m->lag->ms);
+        }
+    }
+    buf_append_str(out, standby_count ? "]" : "");
 }
 
 bool cli_findings_await_witness(struct cofre *c, uint64_t timeout_ms)

@@ -43,11 +43,14 @@ static char *member_join(struct arena *a, size_t count, char *const *parts)
 
 enum { COLUMNS = 6 };
 
-static void member_row(struct arena *a, const Pb__Member *m,
+static void member_row(struct cli *x, const Pb__Member *m,
                        const char *row[COLUMNS])
 {
+    struct arena *a = &x->flags.arena;
     row[0] = arena_printf(a, "%" PRIx64, m->id);
-    row[1] = *m->name ? "started" : "unstarted";
+    row[1] = !*m->name                               ? "unstarted"
+             : m->isstandby && !cli_emulates_etcd(x) ? "standby"
+                                                     : "started";
     row[2] = m->name;
     row[3] = member_join(a, m->n_peerurls, m->peerurls);
     row[4] = member_join(a, m->n_clienturls, m->clienturls);
@@ -64,7 +67,7 @@ static void list_table(struct cli *x, const Pb__MemberListResponse *m)
     struct buf out = BUF_INIT(SIZE_MAX);
     memcpy(cells, heading, sizeof heading);
     for (size_t i = 0; i < m->n_members; i++) {
-        member_row(a, m->members[i], cells + (i + 1) * COLUMNS);
+        member_row(x, m->members[i], cells + (i + 1) * COLUMNS);
     }
     cli_table(&out, cells, COLUMNS, m->n_members + 1);
     cli_print_buf(&out);
@@ -74,7 +77,7 @@ static void list_simple(struct cli *x, const Pb__MemberListResponse *m)
 {
     for (size_t i = 0; i < m->n_members; i++) {
         const char *row[COLUMNS];
-        member_row(&x->flags.arena, m->members[i], row);
+        member_row(x, m->members[i], row);
         for (size_t k = 0; k < COLUMNS; k++) {
             printf("%s%s", row[k], k + 1 < COLUMNS ? ", " : "\n");
         }

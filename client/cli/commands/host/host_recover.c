@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -24,16 +25,17 @@
 #include "proto/findings.pb-c.h"
 #include "replica/replica.h"
 
-enum { SURVEYS_MAX = 5, PAUSE_S = 2 };
+enum { SURVEYS_MAX = 5, INTERVAL_MS = 2000 };
 
 struct recover_member {
     uint64_t id;
     const char *name;
-    bool is_voter, answers, has_leader;
+    bool is_voter, is_standby, answers, has_leader;
     bool hides_log;       /* it runs, but reports no last log index */
     bool lacks_store;     /* it waits for the store of another member */
     bool has_witness;     /* its cluster has or needs a witness */
     uint64_t term, index; /* position of the last log entry */
+    double lag_s;         /* of a standby; negative: not known */
 };
 
 struct recover_survey {
@@ -74,18 +76,22 @@ static void recover_add_reports(struct cli *x, struct recover_survey *s)
     cofre_reply_free(reply);
 }
 
-/* Returns the ID of the member at `url`, and sets its state; 0: no response. */
-static uint64_t recover_ask(struct cli *x, const char *url,
-                            struct recover_member *ret)
+static uint64_t recover_id_of(struct buf *metrics)
 {
-    struct buf answer = BUF_INIT(CLI_METRICS_MAX);
-    const char *text =
-        cli_read_metrics(x, url, &answer) == 0 ? buf_text(&answer) : "";
-    uint64_t id = cli_metric_id(text, "etcd_server_id", "server_id");
+    return cli_metric_id(buf_text(metrics), "etcd_server_id", "server_id");
+}
+
+static void recover_read_state(struct buf *metrics, struct recover_member *ret)
+{
+    const char *text = buf_text(metrics);
+    char lag[80];
+    snprintf(lag, sizeof lag,
+             "cofre_standby_lag_seconds{member_id=\"%" PRIx64 "\"}", ret->id);
+    ret->lag_s = cli_metric(text, lag);
     double term = cli_metric(text, "cofre_raft_last_log_term");
     double index = cli_metric(text, "cofre_raft_last_log_index");
     ret->answers = term >= 0 && index >= 0;
-    ret->hides_log = id != 0 && !ret->answers;
+    ret->hides_log = !ret->answers;
     ret->term = ret->answers ? (uint64_t)term : 0;
     ret->index = ret->answers ? (uint64_t)index : 0;
     ret->has_leader = cli_metric(text, "etcd_server_has_leader") > 0;
@@ -93,8 +99,40 @@ static uint64_t recover_ask(struct cli *x, const char *url,
     ret->lacks_store =
         cli_metric(text, "cofre_store_damaged") > 0 &&
         cli_metric(text, "etcd_debugging_mvcc_current_revision") <= 1;
-    buf_release(&answer);
-    return id;
+}
+
+/* Requests the metrics of the other members, at all their URLs. */
+static void recover_ask_others(struct cli *x, const struct members *all,
+                               uint64_t self, struct recover_survey *s)
+{
+    struct cli_metrics list[MEMBERS_MAX * MEMBER_URLS_MAX];
+    struct buf answers[MEMBERS_MAX * MEMBER_URLS_MAX];
+    struct recover_member *owners[MEMBERS_MAX * MEMBER_URLS_MAX];
+    const struct member *own = members_find(all, self);
+    size_t count = 0;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct member *m = &all->list[i];
+        for (uint32_t k = 0; m != own && k < m->client_url_count;
+             k++, count++) {
+            buf_init(&answers[count], CLI_METRICS_MAX);
+            list[count] =
+                (struct cli_metrics){m->client_urls[k], &answers[count]};
+            owners[count] = &s->list[i];
+        }
+    }
+    /* A lost site drops packets, and its standby has already waited for it. */
+    cli_read_all_metrics(x, list, count,
+                         own && own->is_standby
+                             ? (uint64_t)pflag_int(&x->flags, "dial-timeout") /
+                                   1000000
+                             : cli_metrics_timeout_ms(x));
+    for (size_t i = 0; i < count; i++) {
+        /* Another member may have that URL now. */
+        if (recover_id_of(&answers[i]) == owners[i]->id) {
+            recover_read_state(&answers[i], owners[i]);
+        }
+        buf_release(&answers[i]);
+    }
 }
 
 static void recover_read_members(struct cli *x, const struct host_node *h,
@@ -116,10 +154,10 @@ static void recover_look(struct cli *x, struct host_node *h,
                          struct recover_survey *ret)
 {
     struct members all;
-    struct recover_member own;
+    struct buf own = BUF_INIT(CLI_METRICS_MAX);
     size_t count;
     const char *own_url = cli_endpoints(x, &count)[0];
-    h->id = recover_ask(x, own_url, &own);
+    h->id = cli_read_metrics(x, own_url, &own) == 0 ? recover_id_of(&own) : 0;
     if (h->id == 0) {
         cli_exit(CLI_EXIT_BAD_CONNECTION,
                  "the node on this host is not responding at %s, or does not "
@@ -131,21 +169,16 @@ static void recover_look(struct cli *x, struct host_node *h,
     for (uint32_t i = 0; i < all.count && i < MEMBERS_MAX; i++) {
         const struct member *m = &all.list[i];
         struct recover_member *r = &ret->list[ret->count++];
-        if (m->id == h->id) {
-            *r = own;
-        }
-        for (uint32_t k = 0; m->id != h->id && k < m->client_url_count &&
-                             !r->answers && !r->hides_log;
-             k++) {
-            /* Another member may have that URL now. */
-            if (recover_ask(x, m->client_urls[k], r) != m->id) {
-                *r = (struct recover_member){0};
-            }
-        }
         r->id = m->id;
         r->name = arena_strdup(&x->flags.arena, m->name);
         r->is_voter = !m->is_learner;
+        r->is_standby = m->is_standby;
+        if (m->id == h->id) {
+            recover_read_state(&own, r);
+        }
     }
+    recover_ask_others(x, &all, h->id, ret);
+    buf_release(&own);
     members_release(&all);
     recover_add_reports(x, ret);
 }
@@ -171,10 +204,13 @@ static void recover_look_twice(struct cli *x, struct host_node *h,
                                struct recover_survey *ret)
 {
     struct recover_survey before;
+    uint64_t began_ms = clock_now_ns() / 1000000;
     recover_look(x, h, ret);
     for (int i = 1; i < SURVEYS_MAX; i++) {
         before = *ret;
-        sleep(PAUSE_S);
+        uint64_t took_ms = clock_now_ns() / 1000000 - began_ms;
+        usleep(took_ms < INTERVAL_MS ? (INTERVAL_MS - took_ms) * 1000 : 0);
+        began_ms = clock_now_ns() / 1000000;
         recover_look(x, h, ret);
         if (recover_is_equal(&before, ret)) {
             return;
@@ -203,6 +239,39 @@ static void recover_print_longer_logs(const struct recover_survey *s,
     }
 }
 
+/* Exits the process unless this standby has the best data that is left. */
+static void recover_check_standby(const struct recover_survey *s,
+                                  const struct recover_member *self)
+{
+    const struct recover_member *best = self;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct recover_member *m = &s->list[i];
+        if (m->is_standby && m->answers && !m->lacks_store &&
+            recover_has_more(m, best)) {
+            best = m;
+        }
+    }
+    if (best != self) {
+        cli_exit(CLI_EXIT_ERROR,
+                 "%s has more recent data; run this command on that node",
+                 best->name);
+    }
+    if (self->lag_s < 0) {
+        puts("This standby does not know when it was last up to date. It may "
+             "lack any write.");
+    } else {
+        char stamp[32];
+        time_t at = (time_t)((double)clock_unix_s() - self->lag_s);
+        strftime(stamp, sizeof stamp, "%Y-%m-%d %H:%M:%S UTC", gmtime(&at));
+        printf(
+            "This standby's copy is %.0f s old: it has all writes up to %s.\n",
+            self->lag_s, stamp);
+    }
+    puts("Stop or isolate the main site first. If it still runs, both sites "
+         "will accept writes,\n"
+         "and a lock can have a holder at each.");
+}
+
 /* Exits the process unless this node may continue alone: there is no leader, no
  * majority of the voters responds, and no voter with a store has a log that is
  * more up to date by Raft's rule. */
@@ -214,9 +283,8 @@ static void recover_check(const struct recover_survey *s,
     size_t voters = 0, alive = 0;
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
-        /* A learner never campaigns, so it does not notice that its leader is
-         * gone. */
-        if (m->has_leader && m->is_voter) {
+        /* An ordinary learner does not notice that its leader is gone. */
+        if (m->has_leader && (m->is_voter || m->is_standby)) {
             cli_exit(CLI_EXIT_ERROR, "the cluster has a leader and is working; "
                                      "there is nothing to recover");
         }
@@ -256,11 +324,18 @@ static void recover_check(const struct recover_survey *s,
                       : "a node that still has one, or restore a backup");
     } else if (best && !self->is_voter) {
         cli_exit(CLI_EXIT_ERROR,
-                 "this node is a learner; run this command on %s", best->name);
+                 self->is_standby
+                     ? "%s is still running at the main site; run this command "
+                       "there, or stop that node first"
+                     : "this node is a learner; run this command on %s",
+                 best->name);
     } else if (best && recover_has_more(best, self)) {
         cli_exit(CLI_EXIT_ERROR,
                  "%s has more recent data; run this command on that node",
                  best->name);
+    }
+    if (self->is_standby) {
+        recover_check_standby(s, self);
     }
     printf("%zu of %zu voting members are responding. Quorum is lost, so the "
            "cluster cannot accept writes.\n",
