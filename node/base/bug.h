@@ -75,6 +75,10 @@
     X(LIFE_LATE_READ_DISCARDED) /* accepts only the last read index */      \
     X(LIFE_RETRY_UNMARKED) /* a canceled Lock deletes its retry's key */    \
     X(LIFE_NO_BACKOFF) /* never waits long enough for slow votes */         \
+    X(LIFE_STANDBY_PROMOTED) /* a standby requests its promotion */         \
+    X(LIFE_STANDBY_BLOCKS) /* a standby counts as a joining member */       \
+    X(LIFE_LAG_UNDERSTATED) /* a failed probe counts as a success */        \
+    X(LIFE_OLD_SITE_BOOTSTRAPS) /* fenced hosts start an empty cluster */   \
     X(LIFE_SHORT_LOG_SERVED) /* accepts a log that ends before the store */
 /* clang-format on */
 

@@ -3,6 +3,7 @@
 sites_init() { # MAIN STANDBYS [FLAG...]
     MAIN=$1
     cluster_init $(($1 + $2)) --initial-cluster-state auto "${@:3}"
+    mkdir "$DIR/bin" && ln -s "$COFRE" "$DIR/bin/cofre"
 }
 
 main_site() { seq "$MAIN"; }
@@ -17,12 +18,13 @@ site_endpoints() { # MEMBER...
     for i; do node_url "$i"; done | paste -sd,
 }
 
-# Starts the member with the host list of its own site.
+# Starts the member with the host list of its own site, and with the command line by which
+# cofre-recover finds it.
 site_start() { # MEMBER [FLAG...]
     local i
-    node_start "$1" --initial-cluster "$(for i in $(site_of "$1"); do
-        echo "m$i=$(peer_url "$i")"
-    done | paste -sd,)" "${@:2}"
+    PATH=$DIR/bin:$PATH COFRE=cofre node_start "$1" --data-dir="$DIR/$1.data" --initial-cluster "$(
+        for i in $(site_of "$1"); do echo "m$i=$(peer_url "$i")"; done | paste -sd,
+    )" "${@:2}"
 }
 
 # Starts the member as a standby of the other site.

@@ -2,6 +2,7 @@
  */
 #include <stdio.h>
 
+#include "api/internal.h"
 #include "life.h"
 
 enum { PAUSE_MS_MAX = 500, REQUEST_BYTES_MAX = 256 };
@@ -117,7 +118,9 @@ void clients_write_everywhere(void)
 static void clients_send(void *ctx)
 {
     struct process *p = ctx;
-    if (clients_are_served(p) && life_chance(40)) {
+    const struct node *n = host_node(p->host);
+    if ((clients_are_served(p) || (n && api_is_standby(n->api))) &&
+        life_chance(40)) {
         struct reading *r = mem_alloc(sizeof *r);
         *r = (struct reading){{.done = clients_on_read}, p, world.now_ms};
         replica_read(p->node->replica, &r->read);

@@ -25,7 +25,7 @@
 #define REPLACES(name) __typeof__(name) __wrap_##name, __real_##name
 
 enum {
-    HOSTS_MAX = 5,
+    HOSTS_MAX = 6,
     SHARES_MAX = 2, /* the NAS, and a copy of it */
     WRITES_MAX = 4096,
     HISTORIES_MAX = 64,
@@ -37,6 +37,8 @@ enum {
     ALL_FAULTS_SEED = 30000000,
     /* From this seed on, applications use the API, on slow disks and links. */
     APPS_SEED = 40000000,
+    /* From this seed on, a second site has standbys instead. */
+    SITES_SEED = 50000000,
     FLAGS_MAX = 8,
     /* docs/reference/guarantees.md promises progress up to these delays. */
     SYNC_MS_MAX = 2 * SECOND,
@@ -113,7 +115,9 @@ struct host {
     uint64_t sync_ms;
     uint64_t round_trip_ms[HOSTS_MAX]; /* to the hosts with lower numbers */
     /* Settings of the next start. */
-    bool is_static, is_alone, forces, lacks_witness;
+    bool is_static, is_alone, forces, lacks_witness, has_standby_flag;
+    bool is_lost;  /* It is not started. */
+    uint32_t site; /* 0 or 1 */
     uint32_t share;
     uint32_t syncs_until_crash, syncs_until_signal; /* 0: never */
     char *hidden; /* a volume that is not mounted; NULL: none */
@@ -241,7 +245,10 @@ struct world {
     bool is_calm;         /* the faults have ended */
     /* So many data are gone or apart that only a command can help. */
     bool needs_operator;
-    bool has_witness, adapts_timing, has_apps;
+    bool has_witness, adapts_timing, has_apps, has_sites;
+    uint32_t main_site;
+    bool is_wan_down; /* the link between the sites */
+    bool is_moving;   /* Both sites may have voters. */
     uint64_t memory_bytes;
     char *flags[FLAGS_MAX]; /* for all nodes; NULL ends them */
     uint32_t address_count;
@@ -296,6 +303,17 @@ uint64_t slowness_round_trip_ms(const struct host *a, const struct host *b);
 bool slowness_is_tolerated(void); /* on all disks and links */
 bool slowness_tolerates_disk(const struct host *h);
 bool slowness_tolerates_link(const struct host *a, const struct host *b);
+
+/* sites.c */
+void sites_draw(void);
+void sites_run(void);
+bool sites_is_standby(const struct host *h); /* as the operator intends it */
+uint32_t sites_count_main(void);
+
+/* site_checks.c */
+void site_checks_begin(void);
+void site_checks_recovery(struct host *h); /* before the operator forces it */
+void site_checks_settled(void);            /* when all hosts have their roles */
 
 /* apps/ */
 void apps_run(void);
@@ -361,6 +379,8 @@ bool operator_restore(bool is_by_etcd); /* false: there is no backup */
 /* After the faults: follows the manual until all hosts are one cluster. */
 void operator_repair(void);
 bool operator_sees_one_cluster(void);
+/* The leader that has the most hosts as members; NULL: there is none. */
+struct host *operator_find_leader(void);
 
 /* etcdutl.c */
 /* Makes the data directory that `etcdutl snapshot restore` of etcd 3.5 would.

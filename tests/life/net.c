@@ -30,7 +30,8 @@ void net_give_address(struct host *h)
 
 bool net_is_up(const struct host *a, const struct host *b)
 {
-    return !world.cut[a->number][b->number];
+    return !world.cut[a->number][b->number] &&
+           !(world.is_wan_down && a->site != b->site);
 }
 
 uint64_t net_delay_ms(const struct host *from, const struct host *to)

@@ -197,8 +197,7 @@ bool operator_restore(bool is_by_etcd)
 
 /* ---- after the faults ---- */
 
-/* The leader that has the most hosts as members; NULL: there is none. */
-static struct host *operator_find_leader(void)
+struct host *operator_find_leader(void)
 {
     struct host *best = NULL;
     for (uint32_t i = 0; i < world.host_count; i++) {
@@ -226,15 +225,19 @@ bool operator_sees_one_cluster(void)
 {
     const struct host *h = operator_find_leader();
     const struct node *leader = h ? host_node(h) : NULL;
-    bool is_one = leader && leader->members.count == world.host_count &&
-                  world.has_witness == (leader->members.witness != 0);
+    bool is_one =
+        leader && leader->members.count == world.host_count &&
+        (sites_count_main() % 2 == 0) == (leader->members.witness != 0);
     for (uint32_t i = 0; is_one && i < world.host_count; i++) {
         const struct node *n = host_node(&world.hosts[i]);
         is_one = operator_follows(&world.hosts[i], leader) &&
                  strcmp(members_find(&leader->members, n->id)->name,
                         world.hosts[i].name) == 0 &&
                  n->state.phase == LIFECYCLE_NORMAL &&
-                 !replica_is_learner(n->replica);
+                 replica_is_learner(n->replica) ==
+                     sites_is_standby(&world.hosts[i]) &&
+                 members_find(&leader->members, n->id)->is_standby ==
+                     sites_is_standby(&world.hosts[i]);
     }
     return is_one;
 }
@@ -344,7 +347,8 @@ void operator_repair(void)
             }
         }
         bool needs_command = world.needs_operator || world.has_lost_share;
-        if (!needs_command && actions == 0 && operator_update_lists()) {
+        if (!needs_command && actions == 0 && !world.has_sites &&
+            operator_update_lists()) {
             continue;
         }
         if (!needs_command || actions == ACTIONS_MAX) {

@@ -85,8 +85,20 @@ static char *process_list_hosts(const struct host *self)
     buf_append_str(&list, "--initial-cluster=");
     for (uint32_t i = 0, count = 0; i < world.host_count; i++) {
         const struct host *h = &world.hosts[i];
-        if (h == self || !self->is_alone) {
+        if (h == self || (!self->is_alone && h->site == self->site)) {
             buf_printf(&list, "%s%s=%s", count++ ? "," : "", h->name, h->url);
+        }
+    }
+    return buf_detach_text(&list);
+}
+
+static char *process_list_other_site(const struct host *self)
+{
+    struct buf list = BUF_INIT(4096);
+    buf_append_str(&list, "--standby-of=");
+    for (uint32_t i = 0, count = 0; i < world.host_count; i++) {
+        if (world.hosts[i].site != self->site) {
+            buf_printf(&list, "%s%s", count++ ? "," : "", world.hosts[i].url);
         }
     }
     return buf_detach_text(&list);
@@ -126,6 +138,9 @@ static void process_main(void)
     if (world.has_witness && !h->lacks_witness) {
         argv[argc++] = mem_printf("--witness=%s", share_path(h->share));
     }
+    if (h->has_standby_flag) {
+        argv[argc++] = process_list_other_site(h);
+    }
     if (config_load(argc, argv, &p->config, &status) != CONFIG_RUN) {
         life_fail("the flags of %s are refused", h->name);
     }
@@ -154,7 +169,7 @@ void process_supervise(void *ctx)
 {
     for (uint32_t i = 0; i < world.host_count; i++) {
         struct host *h = &world.hosts[i];
-        if (h->process == NULL && h->start_ms <= world.now_ms &&
+        if (h->process == NULL && !h->is_lost && h->start_ms <= world.now_ms &&
             h->hangs_until_ms <= world.now_ms) {
             process_start(h);
         }

@@ -292,7 +292,7 @@ static uint64_t progress_digest_causes(const struct node *n)
     for (uint32_t i = 0; i < world.host_count; i++) {
         digest = digest << 1 | progress_is_healthy(&world.hosts[i]);
         for (uint32_t k = 0; k < i; k++) {
-            digest = digest << 1 | world.cut[i][k];
+            digest = digest << 1 | !net_is_up(&world.hosts[i], &world.hosts[k]);
         }
     }
     return digest ^ world.share_down_until_ms << 32;

@@ -9,6 +9,7 @@
 #include "server/peers/fetch.h"
 #include "server/start/boot.h"
 #include "server/start/form.h"
+#include "server/survey/survey.h"
 
 enum {
     CALL_TIMEOUT_MS = 10 * SECOND,
@@ -268,6 +269,8 @@ static void net_on_add(void *ctx)
     struct node *n = host_node(world.running->host);
     a->change.member.id = api_new_member_id(&a->change.member);
     if (n == NULL || replica_is_learner(n->replica) ||
+        (a->change.member.is_standby &&
+         node_survey_check_standbys(n, &(struct buf)BUF_INIT(1024)) != 0) ||
         api_check_strict(n->api, &a->change) != 0) {
         peer_answer_text(net_new_request(a->exchange), 503, "");
         return;
@@ -300,7 +303,11 @@ __wrap_boot_call(struct node *n, const struct boot_client *client,
     char **url = mem_dup(&world.running->host->url, sizeof *url);
     a->change = (struct member_change){
         .type = RAFT_CONF_ADD_LEARNER,
-        .member = {.name = "", .peer_urls = url, .peer_url_count = 1}};
+        .member = {.name = "",
+                   .peer_urls = url,
+                   .peer_url_count = 1,
+                   .is_standby =
+                       ((const Pb__MemberAddRequest *)request)->n_standbyurls}};
     a->exchange = net_new_exchange(CALL_TIMEOUT_MS, net_on_add_answered, a);
     net_send_request(a->exchange,
                      net_host_of(mem_printf("http://%s:2380", to->host)),
@@ -327,6 +334,7 @@ __wrap_boot_call(struct node *n, const struct boot_client *client,
         members[i].clienturls = m->client_urls;
         members[i].n_clienturls = m->client_url_count;
         members[i].islearner = m->is_learner;
+        members[i].isstandby = m->is_standby;
         r.member = m->id == a->change.member.id ? list[i] : r.member;
     }
     uint8_t bytes[1 << 14];

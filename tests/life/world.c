@@ -141,6 +141,11 @@ static void life_draw_kinds(void)
                        1u << FAULT_REMOVE | 1u << FAULT_SHARE_DOWN |
                        1u << FAULT_SHARE_SMB;
     }
+    /* sites.c adds the faults that lose data, on the hosts that may have them.
+     */
+    if (world.has_sites) {
+        world.kinds &= (1u << FAULT_LOG_DAMAGED) - 1;
+    }
 }
 
 void life_run(void)
@@ -148,26 +153,29 @@ void life_run(void)
     static const uint32_t counts[] = {1, 2, 2, 2, 2, 3, 3, 3, 4, 5};
     world.rng.state = table_hash_u64(1, world.seed);
     world.now_ms = SECOND;
+    world.has_sites = world.seed >= SITES_SEED;
     if (world.host_count == 0) {
         world.host_count = counts[life_pick(sizeof counts / sizeof *counts)];
     }
     world.has_witness = world.host_count % 2 == 0;
-    world.has_apps = world.seed >= APPS_SEED;
+    world.has_apps = world.seed >= APPS_SEED && !world.has_sites;
     world.adapts_timing = life_chance(world.has_apps ? 80 : 10);
     world.memory_bytes = UINT64_C(8) << 30;
     world.share_latency_ms = 5;
+    if (world.has_sites) {
+        sites_draw();
+    }
     if (world.kinds == 0) {
         life_draw_kinds();
     }
     disk_use();
     for (uint32_t i = 0; i < world.host_count; i++) {
-        world.hosts[i] = (struct host){
-            .number = i,
-            .name = mem_printf("h%" PRIu32, i),
-            .dir = mem_printf("%s/h%" PRIu32, world.dir, i),
-            .start_ms = world.now_ms + life_pick(3 * SECOND),
-        };
-        net_give_address(&world.hosts[i]);
+        struct host *h = &world.hosts[i];
+        h->number = i;
+        h->name = mem_printf("h%" PRIu32, i);
+        h->dir = mem_printf("%s/h%" PRIu32, world.dir, i);
+        h->start_ms = world.now_ms + life_pick(3 * SECOND);
+        net_give_address(h);
     }
     faults_begin();
     if (world.has_apps) {
@@ -178,6 +186,10 @@ void life_run(void)
     clients_begin();
     locks_begin();
     checks_begin();
+    if (world.has_sites) {
+        sites_run();
+        return;
+    }
     life_run_until(STORM_MS_MIN + life_pick(STORM_MS_MAX - STORM_MS_MIN));
     faults_end();
     operator_repair();

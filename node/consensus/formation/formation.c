@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/bug.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
@@ -537,7 +538,7 @@ void formation_decide(struct formation *f,
         return;
     } else if (f->self->is_standby) {
         formation_wait_for_main_site(f, reports, &ret->why);
-    } else if (f->has_moved_away) {
+    } else if (f->has_moved_away && !HAS_BUG(LIFE_OLD_SITE_BOOTSTRAPS)) {
         buf_append_str(&ret->why, "the cluster has continued on other hosts "
                                   "without this node; list them in "
                                   "COFRE_STANDBY_OF or in the host list, or "

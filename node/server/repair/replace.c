@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "server/aside/aside.h"
@@ -60,7 +61,7 @@ static const struct member *replace_find_joining(const struct members *ms,
 {
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
-        if (m->is_learner && !m->is_standby &&
+        if (m->is_learner && (!m->is_standby || HAS_BUG(LIFE_STANDBY_BLOCKS)) &&
             !member_has_urls(m, old->peer_urls, old->peer_url_count)) {
             return m;
         }
@@ -225,7 +226,8 @@ void node_replace_request_promotion(struct node *n)
         r->is_requesting) {
         return;
     }
-    bool is_promoted = n->state.is_promoted && !self->is_standby;
+    bool is_promoted = n->state.is_promoted &&
+                       (!self->is_standby || HAS_BUG(LIFE_STANDBY_PROMOTED));
     if (!self->is_learner ||
         (!is_promoted && mvcc_durable_index(n->store.mvcc))) {
         if (!node_aside_is_compared(n)) {

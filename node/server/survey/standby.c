@@ -1,12 +1,13 @@
 /*
  * The lag of standbys. A standby measures its own with a probe, a linearizable
- * read: once it has applied the read index, it has every write that was
- * acknowledged before the probe began. This needs neither writes nor
+ * read: once it has applied and synced the read index, it has every write that
+ * was acknowledged before the probe began. This needs neither writes nor
  * synchronized clocks.
  */
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/bug.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/text.h"
@@ -97,15 +98,6 @@ static const struct notes_kind standby_file = {
 
 /* ---- the probe ---- */
 
-static void standby_end_probe(struct node *n)
-{
-    struct survey_lag *l = &n->survey->lag;
-    l->is_known = true;
-    l->current_ms = l->probe_ms;
-    l->revisions = standby_revision(n) - l->probe_revision;
-    l->probe_index = 0;
-}
-
 /* A standby that is far behind reaches the index only after the read has timed
  * out. */
 static bool standby_note_index(struct replica_read *rd, uint64_t index)
@@ -118,19 +110,28 @@ static void standby_on_read(struct replica_read *rd, int err)
 {
     struct survey_lag *l = container_of(rd, struct survey_lag, probe);
     l->is_reading = false;
-    if (err == 0) {
-        standby_end_probe(l->node);
+    if (err == 0 || HAS_BUG(LIFE_LAG_UNDERSTATED)) {
+        l->probe_index = replica_status(l->node->replica)->applied;
+    }
+    if (err == 0 || l->probe_index) {
+        l->revisions = standby_revision(l->node) - l->probe_revision;
     }
 }
 
+/* Entries are applied before they are durable, but a takeover may follow a
+ * power failure. */
 static void standby_probe(struct node *n)
 {
     struct survey_lag *l = &n->survey->lag;
-    if (l->is_reading || l->probe_index > replica_status(n->replica)->applied) {
+    const struct raft_status *now = replica_status(n->replica);
+    if (l->is_reading ||
+        l->probe_index > MIN(now->applied, now->durable_index)) {
         return;
     }
     if (l->probe_index) {
-        standby_end_probe(n);
+        l->is_known = true;
+        l->current_ms = l->probe_ms;
+        l->probe_index = 0;
     }
     if (standby_now_ms(n) - l->probe_ms >= PROBE_INTERVAL_MS) {
         l->is_reading = true;
