@@ -99,9 +99,11 @@ suite_life() {
             30000133 30001883 30002007 30004642 30006087 30008859 31021336 31023793 40015070; do
             "$BUILD/life.rel" --seed "$seed" || return 1
         done
-        "$BUILD/life.rel" --runs 100 && "$BUILD/life.rel" --runs 100 --from 40000000
+        "$BUILD/life.rel" --runs 100 && "$BUILD/life.rel" --runs 100 --from 40000000 &&
+            "$BUILD/life.rel" --runs 50 --from 50000000
     else
-        make -s life RUNS=100 SEED=30000001 && make -s life RUNS=100 SEED=40000100
+        make -s life RUNS=100 SEED=30000001 && make -s life RUNS=100 SEED=40000100 &&
+            make -s life RUNS=100 SEED=50000100
     fi
 }
 suite_sim-bugs() { make -s sim-bugs; }

@@ -116,7 +116,7 @@ reads_while_cut_off() { # [FLAG...]
     sites_start
     ctl_on 1 put a 1
     mkdir "$DIR/backups"
-    background job "$COFRECTL" --endpoints "$(node_url 2)" backup save "$DIR/backups" --follow
+    background job "$COFRECTL" --endpoints "$(node_url 2)" backup save "$DIR/backups" --every 1h --follow
     wait_for 30 "$COFRECTL" get a --from "$DIR/backups"
     ctl_on 1 put b later
     wait_for 30 has_lines 1 later "$COFRECTL" get b --from "$DIR/backups"

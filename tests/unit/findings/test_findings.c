@@ -154,6 +154,35 @@ static void a_member_is_down(void **state)
     expect(NULL, "member_unlisted ");
 }
 
+static void standbys_do_not_count(void **state)
+{
+    const char *summary =
+        "3 voters, 3 healthy: survives the failure of any one";
+    Pbf__Lag lag = PBF__LAG__INIT;
+    begin(4, false);
+    c.members[3].is_learner = true;
+    c.members[3].lag = &lag;
+    c.members[3].slow_cause = "its link is slow";
+    lag.ms = 9999;
+    expect(summary, "");
+    assert_int_equal(c.result->members[3]->lag->ms, 9999);
+    lag.ms = 45000;
+    expect(summary, "standby_behind ");
+    assert_string_equal(FIRST->cause, "the standby m4 is 45 s behind");
+    stop(3, 45);
+    for (int i = 0; i < 3; i++) {
+        c.contacts[i][3].is_unlisted = true;
+    }
+    expect(summary, "member_down ");
+
+    begin(2, false);
+    c.members[0].is_learner = true;
+    c.members[0].lag = &lag;
+    c.reports[0].leader = 0;
+    stop(1, 45);
+    expect(NULL, "standby_cut_off standby_behind ");
+}
+
 static void there_is_no_leader(void **state)
 {
     begin(3, false);
@@ -539,6 +568,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(healthy_clusters_have_no_findings),
         cmocka_unit_test(a_member_is_down),
+        cmocka_unit_test(standbys_do_not_count),
         cmocka_unit_test(there_is_no_leader),
         cmocka_unit_test(a_link_is_cut_or_a_member_is_not_ready),
         cmocka_unit_test(a_member_that_runs_twice_is_no_spare_vote),

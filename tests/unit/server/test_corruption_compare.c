@@ -14,7 +14,8 @@ static struct mvcc_hash hash(uint32_t value, int64_t compact, int64_t revision)
 
 static void peer(uint64_t id, int err, int64_t at, struct mvcc_hash h)
 {
-    others.list[others.count++] = (struct peer_hash_answer){id, err, at, h};
+    others.list[others.count++] = (struct peer_hash_answer){
+        .id = id, .err = err, .revision = at, .hash = h};
 }
 
 static int fresh(void **state)
@@ -89,6 +90,23 @@ static void who_cannot_be_compared_leaves_it_open(void **state)
     assert_int_equal(ids[0], 0);
 }
 
+static void standbys_count_only_when_they_can_be_compared(void **state)
+{
+    bool all;
+    peer(2, 0, 10, hash(11, 5, 10));
+    peer(3, 0, 10, hash(13, 5, 10));
+    peer(4, ERR_UNAVAILABLE, 0, hash(0, 0, 0));
+    peer(5, ERR_FUTURE, 0, hash(0, 0, 0));
+    others.list[2].is_standby = others.list[3].is_standby = true;
+    assert_int_equal(compaction(11, &all), 1);
+    assert_int_equal(ids[0], 3);
+    /* A single voter does not overwrite its standby, which may be right. */
+    others.count = 1;
+    others.list[0].is_standby = true;
+    assert_int_equal(compaction(12, &all), 1);
+    assert_int_equal(ids[0], 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, fresh)
@@ -97,6 +115,7 @@ int main(void)
         TEST(who_differs_is_named),
         TEST(the_majority_of_a_compaction_is_right),
         TEST(who_cannot_be_compared_leaves_it_open),
+        TEST(standbys_count_only_when_they_can_be_compared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
