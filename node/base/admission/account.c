@@ -92,15 +92,16 @@ bool account_allows(struct memory_budget *b, const struct account_request *r)
     }
     uint64_t total = (uint64_t)b->bytes[r->kind], limit = (uint64_t)b->share;
     uint64_t own = account_without(account_bytes(b, r->owner, r->kind), r);
-    limit /= total > 2 * limit ? ADMIT_CROWDED_DIVISOR : 1;
+    bool is_crowded = total > 2 * limit;
+    limit /= is_crowded ? ADMIT_CROWDED_DIVISOR : 1;
     /* A tenant's large requests must not stop its small ones. */
     limit += r->is_small ? limit / 2 : 0;
     enum memory_use use = r->is_lasting ? MEMORY_LASTING
                           : r->is_small ? MEMORY_SMALL_REQUEST
                                         : MEMORY_LARGE_REQUEST;
-    /* Without budgets, the large requests of many tenants can add up. */
-    uint64_t used =
-        r->is_small || memory_is_strict(b) ? own : account_without(total, r);
+    /* The large requests of many tenants add up, even within their budgets. */
+    bool counts_own = r->is_small || (memory_is_strict(b) && !is_crowded);
+    uint64_t used = counts_own ? own : account_without(total, r);
     return memory_allows(b, use, used, own <= limit);
 }
 

@@ -234,6 +234,22 @@ static void follows_memory(void **state)
     assert_true(u.share > 0);
 }
 
+static void many_tenants_within_their_budgets_need_free_memory(void **state)
+{
+    struct memory_budget u = {
+        .share = MAX, .measure = measure, .has_limits = true};
+    const struct account_request large = {1, MEMORY_CALLS},
+                                 small = {1, MEMORY_CALLS, .is_small = true};
+    free_bytes = 0;
+    memory_count(&u, MEMORY_CALLS, 2 * MAX);
+    assert_true(account_allows(&u, &large));
+    memory_count(&u, MEMORY_CALLS, 1);
+    assert_false(account_allows(&u, &large));
+    assert_true(account_allows(&u, &small));
+    free_bytes = MAX;
+    assert_true(account_allows(&u, &large));
+}
+
 static void many_tenants_do_not_cause_hard_pressure(void **state)
 {
     enum { TENANTS = 400, BYTES = 3 << 20 };
@@ -262,6 +278,7 @@ int main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(reports),
         cmocka_unit_test(stalled),
+        cmocka_unit_test(many_tenants_within_their_budgets_need_free_memory),
         cmocka_unit_test(many_tenants_do_not_cause_hard_pressure),
         cmocka_unit_test(held_back_output_does_not_hide_a_stalled_connection),
         cmocka_unit_test(shared_events_do_not_hide_a_stalled_connection),
