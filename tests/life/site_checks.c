@@ -14,7 +14,7 @@
 #include "server/history/history.h"
 #include "server/survey/survey.h"
 
-enum { CHECK_MS = SECOND, DEFAULT_ELECTION_MS = 1000 };
+enum { CHECK_MS = SECOND, SETTLE_MS = 15 * SECOND, DEFAULT_ELECTION_MS = 1000 };
 
 static uint32_t history_count_max = 1;
 static bool has_had_far_voters;
@@ -39,7 +39,7 @@ static int64_t site_checks_lag_ms(struct node *n)
     return ms;
 }
 
-static void site_checks_voters(const struct node *n)
+static void site_checks_voters(struct node *n)
 {
     uint32_t sites = 0;
     for (uint32_t i = 0; i < n->members.count; i++) {
@@ -49,11 +49,13 @@ static void site_checks_voters(const struct node *n)
     if (sites == 3) {
         life_fail("%s leads voters at both sites", n->config->name);
     }
-    /* The voters' own disks hang only in runs with that fault. */
+    /* Split votes and the voters' own disks may lengthen the timeout. */
+    bool is_settled =
+        world.now_ms > branches_began_ms(branches_epoch(n)) + SETTLE_MS;
     uint32_t election_ms =
         health_status(replica_health(n->replica))->election_ms;
-    if (election_ms > DEFAULT_ELECTION_MS && !has_had_far_voters &&
-        !life_has(FAULT_DISK_HANGS)) {
+    if (election_ms > DEFAULT_ELECTION_MS && is_settled &&
+        !has_had_far_voters && !life_has(FAULT_DISK_HANGS)) {
         life_fail("%s has an election timeout of %" PRIu32 " ms",
                   n->config->name, election_ms);
     }
@@ -102,10 +104,10 @@ void site_checks_begin(void)
 static void site_checks_read_lag(void *ctx)
 {
     int64_t lag_ms = site_checks_lag_ms(host_node(ctx));
-    if (lag_ms < 0) {
-        life_fail("%s does not know how old its copy is", takeover.host->name);
-    }
-    takeover.current_ms = world.now_ms - MIN(world.now_ms, (uint64_t)lag_ms);
+    /* A power failure soon after the join can lose the first note of the lag.
+     * The standby then reports no age, and so promises nothing. */
+    uint64_t age_ms = lag_ms < 0 ? world.now_ms : (uint64_t)lag_ms;
+    takeover.current_ms = world.now_ms - MIN(world.now_ms, age_ms);
 }
 
 void site_checks_recovery(struct host *h)
