@@ -142,6 +142,41 @@ static void one_is_missing(struct situation *s)
     s->reports[2] = (struct formation_report){.why = "no such name"};
 }
 
+static void standby_before_the_main_site(struct situation *s)
+{
+    s->expected.list[SELF].is_standby = true;
+}
+
+static void standby_of_a_cluster(struct situation *s)
+{
+    standby_before_the_main_site(s);
+    others_are_members(s);
+}
+
+static void standby_after_a_takeover(struct situation *s)
+{
+    others_are_members(s);
+    for (int i = 0; i < HOSTS; i++) {
+        s->expected.list[i].is_standby = true;
+    }
+}
+
+static void voters_at_another_site(struct situation *s)
+{
+    others_are_members(s);
+    s->reports[2].state = FORMATION_SILENT;
+    put(&s->reports[0].members, 14, "x", "http://x:1", true);
+    struct members *ms = &s->reports[0].members;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        ms->list[i].is_learner = ms->list[i].is_standby = ms->list[i].id != 14;
+    }
+}
+
+static void moved_away(struct situation *s)
+{
+    s->f.has_moved_away = true;
+}
+
 static const struct {
     const char *row;
     void (*set)(struct situation *s);
@@ -163,6 +198,16 @@ static const struct {
      "waiting for quorum in the cluster of a"},
     {"none | have data from two clusters", two_clusters, FORMATION_WAIT,
      "a and c have data from separate clusters"},
+    {"none | do not list it, and it has `COFRE_STANDBY_OF`",
+     standby_of_a_cluster, FORMATION_ADD_STANDBY, ""},
+    {"none | the same, but all voters are at its own site",
+     standby_after_a_takeover, FORMATION_ADD, ""},
+    {"none | have no cluster, and it has `COFRE_STANDBY_OF`",
+     standby_before_the_main_site, FORMATION_WAIT, "waiting for the main site"},
+    {"none | are standbys, and it has no `COFRE_STANDBY_OF`",
+     voters_at_another_site, FORMATION_WAIT, "voters are at another site"},
+    {"none | have no cluster, and its own has continued elsewhere", moved_away,
+     FORMATION_WAIT, "has continued on other hosts"},
     {"none | anything else", one_is_missing, FORMATION_WAIT,
      "waiting for c (no such name)"},
 };
