@@ -64,7 +64,8 @@ static int standby_decode(void *ctx, struct slice bytes)
         return ERR_CORRUPT;
     }
     l->is_known = true;
-    l->current_ms = standby_now_ms(n) - (now_s - (int64_t)time_s) * 1000;
+    /* Both times are rounded down, and the lag must not be understated. */
+    l->current_ms = standby_now_ms(n) - (now_s + 1 - (int64_t)time_s) * 1000;
     return 0;
 }
 
