@@ -59,7 +59,9 @@ static void copies_put(struct node *n, struct node_copy **copy,
 
 void node_copies_save(struct node *n)
 {
-    if (node_known_members(n)->count) {
+    /* A removed member keeps its last list. If it loses its store, it can then
+     * still learn of its removal. */
+    if (members_find(node_known_members(n), n->id)) {
         struct buf json = BUF_INIT(COPY_BYTES_MAX);
         node_members_json(n, &json);
         copies_put(n, &n->repair.members_copy, n->paths.member_list,
