@@ -1,9 +1,10 @@
 /*
  * make-mirror copies all keys with a prefix at one revision to another cluster,
  * and then every change, one transaction per revision; copy exits after the
- * first part. Source and destination have separate clients. The watch's
- * callback writes to the destination synchronously, so that a slow destination
- * throttles the watch.
+ * first part. With --prune, stale keys are deleted between the two parts.
+ * Source and destination have separate clients. The watch's callback writes to
+ * the destination synchronously, so that a slow destination throttles the
+ * watch.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -18,6 +19,7 @@
 #include "cli/core/scan.h"
 #include "copy_leases.h"
 #include "hookdef/hookdef.h"
+#include "mirror_prune.h"
 #include "proto/proto.h"
 
 enum {
@@ -209,6 +211,34 @@ static int64_t copy_all(struct mirror *m)
     return revision;
 }
 
+static void mirror_delete_stale(void *ctx, struct slice source_key)
+{
+    const struct cofre_kv kv = {.key = {source_key.data, source_key.size}};
+    mirror_add_to_batch(ctx, &kv, true);
+}
+
+/* Like copy_all(), but the destination ends up with no other keys under its
+ * prefix. Nothing is deleted unless the copy has succeeded. */
+static int64_t mirror_copy_and_prune(struct mirror *m)
+{
+    const struct mirror_prune prune = {.x = m->x,
+                                       .source = {m->x->client, m->prefix},
+                                       .destination = {m->to, m->to_prefix},
+                                       .on_stale = mirror_delete_stale,
+                                       .ctx = m};
+    if (cli_progress_is_shown(m->x)) {
+        /* On a terminal a source that refuses connections is reported. */
+        destination_check(m->x, m->x->client);
+    }
+    mirror_prune_check(&prune);
+    int64_t revision = copy_all(m);
+    uint64_t count = mirror_prune_run(&prune, revision);
+    send_batch(m);
+    fprintf(stderr, "%s: pruned %" PRIu64 " key%s\n", m->command, count,
+            count == 1 ? "" : "s");
+    return revision;
+}
+
 /* ---- changes ---- */
 
 static void mirror_on_news(void *ctx, const struct cofre_watch_news *n)
@@ -284,10 +314,19 @@ static void run_make_mirror(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "make-mirror takes one destination argument");
     }
+    int64_t from = pflag_int(&x->flags, "rev");
+    bool prunes = pflag_bool(&x->flags, "prune");
+    if (prunes && from > 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "--prune requires the initial copy, which --rev skips; use "
+                 "only one of them");
+    }
     mirror_open(&m, x, pflag_text(&x->flags, "prefix"), argv[0]);
     pthread_create(&reporter, NULL, mirror_print_totals, &m);
-    int64_t from = pflag_int(&x->flags, "rev");
-    mirror_follow(&m, from > 0 ? from : copy_all(&m) + 1);
+    if (from <= 0) {
+        from = (prunes ? mirror_copy_and_prune(&m) : copy_all(&m)) + 1;
+    }
+    mirror_follow(&m, from);
     cli_exit(CLI_EXIT_ERROR, "%s", m.error);
 }
 
@@ -325,6 +364,9 @@ static void run_copy(struct cli *x, int argc, char **argv)
 
 static const struct pflag mirror_flags[] = {
     {"prefix", PFLAG_STRING, "", "copy only keys with this prefix"},
+    {"prune", PFLAG_BOOL, "false",
+     "after the initial copy, delete the keys under the destination prefix "
+     "that the source does not have"},
     {"rev", PFLAG_INT, "0",
      "start with the changes at this revision (0: copy everything first)"},
     MIRROR_FLAGS,
@@ -340,6 +382,16 @@ const struct cli_command cli_make_mirror = {
     .arguments = "[options] <destination>",
     .summary =
         "Copies a cluster's keys to another cluster and keeps them in sync",
+    .details =
+        "Copies the keys with a prefix to another cluster, and then each "
+        "change to them.\nKeys that were deleted while the mirror was not "
+        "running stay in the destination,\nunless you use --prune. It deletes "
+        "every key under the destination prefix that the\nsource does not "
+        "have, whoever wrote it, except for webhooks. Without --prefix or\n"
+        "--dest-prefix, or with --no-dest-prefix, that is the whole "
+        "destination.\n\n"
+        "  make-mirror --prefix app/ other:2379\n"
+        "  make-mirror --prefix app/ --prune other:2379",
     .group = "Utility commands",
     .flags = mirror_flags,
     .parent = &cli_root,
