@@ -39,9 +39,11 @@ N=${N:-100000}
 . "$here/real.sh"
 # shellcheck source=tests/bench/production.sh
 . "$here/production.sh"
+# shellcheck source=tests/bench/standby.sh
+. "$here/standby.sh"
 
 if [ "${1:-}" = report ]; then
-    KILLS=${KILLS:-8} "$0" production paths timeline cloud real_more versions small_memory one connections api failover \
+    KILLS=${KILLS:-8} "$0" production paths timeline cloud standby real_more versions small_memory one connections api failover \
         kubernetes kubernetes_loop sizes tenants | tee "$BUILD/bench/report.txt"
     python3 -B "$here/report.py" "$BUILD/bench/report.txt" "$top/docs/benchmarks.md" "$top/README.md"
     exit
@@ -123,6 +125,8 @@ for what; do
         sharing cofre "$BUILD/cofre"
         ;;
     pair) pair cofre "$BUILD/cofre" ;;
+    standby) unshare --net --mount "$0" standby_inside ;;
+    standby_inside) standby ;;
     far) unshare --net "$0" far_inside ;;
     far_inside)
         far_network cofre "$BUILD/cofre" "${ROUND_TRIP_MS:-80}" "${LOSS:-5}"

@@ -30,8 +30,8 @@ wrapper() { # I COMMAND...: runs member I; a part of the benchmark may replace t
 
 member() { # NAME BINARY I: starts it, or again
     wrapper "$3" "$2" --name "$1$3" --data-dir "$work/$1-$$-$3" --log-level error \
-        --listen-client-urls "${scheme:-http}://127.0.0.1:${ports[$3]}" \
-        --advertise-client-urls "${scheme:-http}://127.0.0.1:${ports[$3]}" \
+        --listen-client-urls "${scheme:-http}://${client_listen:-127.0.0.1}:${ports[$3]}" \
+        --advertise-client-urls "${scheme:-http}://${client_host:-127.0.0.1}:${ports[$3]}" \
         --listen-peer-urls "${scheme:-http}://${peer_listen:-127.0.0.1}:${peers[$3]}" \
         --initial-advertise-peer-urls "${scheme:-http}://${peer_host:-127.0.0.1}:${peers[$3]}" \
         --initial-cluster "$initial" "${flags[@]}" >>"$work/$1$3.log" 2>&1 &

@@ -55,10 +55,30 @@ production_server() { # MEASUREMENT NAME BINARY
     rm -rf "${work:?}/$2-$$-"*
 }
 
-# Prints the median of each figure. The servers take turns, so that each gets some of the
-# machine's slow minutes.
+production_median() { # LABEL FIGURE
+    sed -nE "s|^$1:.* $2=([0-9.]+).*|\\1|p" "$work/production" | sort -n | sed -n "$(((ROUNDS + 1) / 2))p"
+}
+
+# Prints the median of each figure in $work/production.
+production_table() { # HEADING
+    local label figure count
+    printf '\n%-34s' "$1"
+    printf ' %9s' 'per s' cores 'p50 ms' 'p99 ms' 'oldest ms' MiB 'late ms'
+    awk -F: '!seen[$1]++ {print $1}' "$work/production" | while read -r label; do
+        count=$(grep -c "^$label:" "$work/production")
+        # A run that has not reached this rate counts as the worst.
+        ((2 * count > ROUNDS)) || continue
+        printf '\n%-34s' "$label:"
+        for figure in rate cores p50 p99 oldest mib late; do
+            printf ' %9s' "$(production_median "$label" $figure)"
+        done
+    done
+    echo
+}
+
+# The servers take turns, so that each gets some of the machine's slow minutes.
 production_compare() { # MEASUREMENT [ETCD]
-    local round server label figure count
+    local round server
     : >"$work/production"
     tls_certificates
     unpack_objects
@@ -68,19 +88,7 @@ production_compare() { # MEASUREMENT [ETCD]
         done
         [[ -z $2 || -z ${baseline_rates:-} ]] || rates=$baseline_rates production_baseline "$1"
     done
-    printf '\n%-34s' 'three members with TLS'
-    printf ' %9s' 'per s' cores 'p50 ms' 'p99 ms' 'oldest ms' MiB 'late ms'
-    awk -F: '!seen[$1]++ {print $1}' "$work/production" | while read -r label; do
-        count=$(grep -c "^$label:" "$work/production")
-        # A run that has not reached this rate counts as the worst.
-        ((2 * count > ROUNDS)) || continue
-        printf '\n%-34s' "$label:"
-        for figure in rate cores p50 p99 oldest mib late; do
-            printf ' %9s' "$(sed -nE "s|^$label:.* $figure=([0-9.]+).*|\\1|p" "$work/production" |
-                sort -n | sed -n "$(((ROUNDS + 1) / 2))p")"
-        done
-    done
-    echo
+    production_table 'three members with TLS'
 }
 
 production() { # [ETCD]

@@ -217,6 +217,15 @@ def cloud(run: Run) -> list[Row]:
     ]
 
 
+def standby(run: Run) -> list[Row]:
+    lag = "cofre standby, largest lag:"
+    return [
+        ["Standby", "p50, ms", "p99, ms", "CPU, cores", "Largest lag, s", "Largest lag, revisions"],
+        ["none", *(run.one("cofre without a standby:", at) for at in (MEDIAN, TAIL, CORES)), "", ""],
+        ["one", *(run.one("cofre with a standby:", at) for at in (MEDIAN, TAIL, CORES)), run.one(lag), f"{run.number(lag, 1):,.0f}"],
+    ]
+
+
 def paths(run: Run) -> list[Row]:
     return [["p50, ms", "Through the leader", "Through a follower"]] + [
         [text, *(run.pair(f" {kind}, {role}:", MEDIAN) for role in ("leader", "follower"))]
@@ -272,7 +281,7 @@ def headline(run: Run) -> list[Row]:
 
 
 TABLES: dict[str, Callable[[Run], list[Row]]] = {
-    table.__name__: table for table in (production, cloud, paths, timeline, tenants, real, hot, api, connections, failures, kubernetes, device, sizes, headline)
+    table.__name__: table for table in (production, cloud, standby, paths, timeline, tenants, real, hot, api, connections, failures, kubernetes, device, sizes, headline)
 }
 
 
