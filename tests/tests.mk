@@ -220,8 +220,10 @@ systems: all
 arm64-programs:
 	@mkdir -p $(BUILD)
 	@flock $(BUILD)/.arm64 $(MAKE) -s CROSS=aarch64-linux-gnu BUILD=$(BUILD)/arm64-tests CFLAGS='-O0 -g0' all libraries
-api-servers: all
-	@KUBE_APISERVER=$$(tests/lib/peers.sh kube-apiserver) BUILD=$(BUILD) tests/e2e.sh tests/apiservers/tenants.bats
+# The files run in turn, because one of them measures a duration.
+api-servers: all $(BUILD)/bench/load
+	@export KUBE_APISERVER=$$(tests/lib/peers.sh kube-apiserver) BUILD=$(BUILD); status=0; \
+	    for file in tests/apiservers/*.bats; do tests/e2e.sh $$file || status=1; done; exit $$status
 test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
 # Restarts servers under programs with the client library. make storm RESTARTS=n
