@@ -15,6 +15,8 @@
 #   WITNESS_VOLUME=/mnt/nas
 #   WITNESS_MOUNT=rslave
 #   COFRE_WITNESS=/witness/cofre
+# For a standby at a second site, also list the machines at the main site. See docs/guides/standby.md.
+#   COFRE_STANDBY_OF=198.51.100.10,198.51.100.11,198.51.100.12
 # An IPv6 address may be in brackets: HostIP=[2001:db8::10]
 # Instead of COFRE_HOSTS, you can give each machine a name and the URLs of the others:
 #   NodeName=b
@@ -46,6 +48,7 @@ services:
     environment:
       HostIP: ${HostIP:?set HostIP to the address of this machine in .env, as shown at the top of this file}
       COFRE_HOSTS: ${COFRE_HOSTS:-}
+      COFRE_STANDBY_OF: ${COFRE_STANDBY_OF:-}
       COFRE_WITNESS: ${COFRE_WITNESS:-}
       COFRE_CLIENT_PORT: ${ClientPort:-2379}
       COFRE_PEER_PORT: ${PeerPort:-2380}

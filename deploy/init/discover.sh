@@ -12,6 +12,8 @@
 # With a list and without HostIP, this host is identified by its name or its addresses.
 # COFRE_HOSTS=localhost creates a single-node cluster that only programs on this machine can
 # reach.
+#
+# On a standby, those variables describe its own site, and COFRE_STANDBY_OF lists the other one.
 
 client_port=${COFRE_CLIENT_PORT:-2379}
 peer_port=${COFRE_PEER_PORT:-2380}
@@ -28,7 +30,7 @@ discover() {
         [ -z "${ETCD_INITIAL_CLUSTER:-}" ] ||
             refuse "set COFRE_HOSTS or ETCD_INITIAL_CLUSTER, not both"
         list=COFRE_HOSTS
-        hosts=$(echo "$COFRE_HOSTS" | tr ',;\r\t ' '\n' | host_lines)
+        hosts=$(list_lines "$COFRE_HOSTS")
     elif [ -n "${ETCD_DISCOVERY_SRV:-}" ]; then
         list=_etcd-server$(service_suffix)._tcp.$ETCD_DISCOVERY_SRV
         until hosts=$(srv_lines "$list"); do
@@ -38,6 +40,8 @@ discover() {
         unset ETCD_DISCOVERY_SRV ETCD_DISCOVERY_SRV_NAME
     elif [ -n "$host" ]; then
         list=HostIP
+        # The main site may already have a node with the default name.
+        [ -z "${COFRE_STANDBY_OF:-}" ] || : "${ETCD_NAME:=$host}"
         : "${ETCD_NAME:=etcd}"
         hosts="$ETCD_NAME $host $peer_port"
     else
@@ -84,6 +88,10 @@ host_lines() {
         gsub(/[][]/, "", host); sub(/\.$/, "", host); host = tolower(host)
         print (name == "" ? host : name), host, its
     }'
+}
+
+list_lines() { # LIST
+    echo "$1" | tr ',;\r\t ' '\n' | host_lines
 }
 
 # As in etcd, the service name in SRV records depends on whether the members use TLS.
@@ -255,9 +263,37 @@ fill_in() {
         ETCD_ADVERTISE_CLIENT_URLS ETCD_LISTEN_PEER_URLS ETCD_LISTEN_CLIENT_URLS
 }
 
+# Prints the peer URLs of the hosts in COFRE_STANDBY_OF. It runs in a subshell, because it replaces
+# the list of hosts.
+main_site_urls() (
+    [ "${own_host:-}" != localhost ] ||
+        refuse "the main site cannot reach a standby at localhost: list this site's hosts in COFRE_HOSTS"
+    own_list=${list:-} own_lines=$([ -z "$hosts" ] || canonical_lines)
+    list=COFRE_STANDBY_OF hosts=$(list_lines "$COFRE_STANDBY_OF")
+    [ -n "$hosts" ] || refuse "$list contains no hosts: list the hosts at the main site"
+    check_list
+    # check_list accepts localhost on its own.
+    check_host "$list" "$(list_hosts | cut -d' ' -f1)"
+    for column in 3,4 1; do
+        both=$({ echo "$own_lines" && canonical_lines; } | cut -d' ' -f"$column" | sort | uniq -d | head -n 1)
+        [ -z "$both" ] || refuse "${both#* } is in both $own_list and $list: list this site's hosts" \
+            "in the first, and the main site's in the second, with different names"
+    done
+    echo "$hosts" | while read -r _ each its; do
+        echo "$(scheme PEER_)://$(in_url "$each"):$its"
+    done | paste -sd , -
+)
+
+discover_main_site() {
+    [ -z "${ETCD_STANDBY_OF:-}" ] || refuse "set COFRE_STANDBY_OF or ETCD_STANDBY_OF, not both"
+    ETCD_STANDBY_OF=$(main_site_urls)
+    export ETCD_STANDBY_OF
+}
+
 # Rejects an even number of hosts when a node without data starts: four hosts tolerate no
-# more failures than three.
+# more failures than three. Standbys do not vote.
 check_count() {
+    [ -z "${ETCD_STANDBY_OF:-}" ] || return 0
     ! is_true "${COFRE_ALLOW_EVEN_HOSTS:-}" || return 0
     count=$(echo "$hosts" | grep -c . || true)
     [ "$count" = 0 ] || [ $((count % 2)) = 1 ] || [ -n "${ETCD_WITNESS:-}" ] ||

@@ -13,7 +13,7 @@ is_true() { # VALUE
 }
 
 variables=$(cofre --print-variables "name data-dir wal-dir auth-file config-file force-new-cluster \
-initial-cluster initial-cluster-token initial-cluster-state initial-advertise-peer-urls \
+initial-cluster initial-cluster-token initial-cluster-state standby-of initial-advertise-peer-urls \
 advertise-client-urls listen-peer-urls listen-client-urls discovery-srv discovery-srv-name \
 discovery-token discovery-endpoints discovery-cacert discovery-cert discovery-key \
 discovery-user discovery-password log-format log-level log-outputs cert-file key-file \

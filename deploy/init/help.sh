@@ -30,6 +30,9 @@ Other variables:
     append @2026-12-24T14:05:30Z to a directory or prefix to restore to that point in time
   COFRE_RESTORE_IDENTITY=''
     for encrypted backups: the private key, or a file that contains it
+  COFRE_STANDBY_OF=''
+    the hosts at the main site, in the form of COFRE_HOSTS; this host joins their cluster as a
+    read-only standby, and the variables above describe its own site
   COFRE_WITNESS=''
     shared storage for a two-host cluster: a directory on a NAS, s3://BUCKET/NAME, or
     https://HOST:2379/KEY in another cluster; lets writes continue when one host fails

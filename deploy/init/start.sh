@@ -67,11 +67,14 @@ fi
 case ${ETCD_PUBLISHED_CLIENT_PORT:-} in *-*) unset ETCD_PUBLISHED_CLIENT_PORT ;; esac
 [ -z "${COFRE_WITNESS:-}" ] || export ETCD_WITNESS="${ETCD_WITNESS:-$COFRE_WITNESS}"
 # With a configuration file the node ignores all other settings.
+[ -z "${ETCD_CONFIG_FILE:-}" ] || [ -z "${COFRE_STANDBY_OF:-}" ] ||
+    refuse "COFRE_STANDBY_OF has no effect with a configuration file: set standby-of in that file"
 [ -z "${ETCD_CONFIG_FILE:-}" ] || exec cofre "$@"
 [ -z "${COFRE_SERVICE:-}" ] || replica_begin
 ! is_registered || [ -z "${ETCD_INITIAL_CLUSTER:-}${COFRE_HOSTS:-}${ETCD_DISCOVERY_SRV:-}" ] ||
     refuse "set ETCD_DISCOVERY_TOKEN or a list of hosts, not both"
 [ -n "${ETCD_INITIAL_ADVERTISE_PEER_URLS:-}" ] || discover
+[ -z "${COFRE_STANDBY_OF:-}" ] || discover_main_site
 ! is_registered || unset ETCD_INITIAL_CLUSTER
 # With these settings the operator has decided how the node starts.
 if [ "${ETCD_INITIAL_CLUSTER_STATE:-new}" = existing ] ||
