@@ -4,6 +4,7 @@
 load ../helper
 load ../browser
 load ../console
+load ../standby
 
 teardown() {
     [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] || page_text | head -n 60
@@ -105,4 +106,21 @@ have_one_color() { # FINDING
     node_kill 1
     wait_for 40 page_has "This node has not responded for"
     is "" "$(text_of "[data-member]")"
+}
+
+@test "standbys have their lag, and do not count as voters" {
+    sites_init 1 2
+    sites_start
+    browser_start
+    open_console cluster
+    wait_for 20 page_has "1 of 1 member healthy. 2 of 2 standbys healthy."
+    wait_for 20 has_lines 1 '^m2StandbyStandby lag0 revisions, [0-9.]* s' text_of '[data-member=m2]'
+    node_kill 3
+    ctl_on 1 put a 1
+    wait_for 30 has_lines 1 '^m3Down.*Standby lag1 revision, ' text_of '[data-member=m3]'
+    keep_picture standbys
+    node_kill 1
+    open_full_page "$(node_url 2)/ui/#cluster"
+    wait_for 30 page_has "Standby cut off"
+    keep_picture standby-cut-off
 }

@@ -9,7 +9,7 @@ import { count, duration, milliseconds, say } from "./words.js";
 const STEP = 5000;
 
 const seen = {
-    members: [],       /* {id, name, address, version, isLearner, isHealthy, status, syncSeconds, silentSeconds} */
+    members: [],       /* {id, name, address, version, isLearner, isHealthy, lag, status, syncSeconds, silentSeconds} */
     list: {},          /* the response of findings/list */
     own: null,         /* status of the node that serves this page */
     hasLeader: true,   /* according to that node's metrics, which need neither a login nor a quorum */
@@ -57,6 +57,8 @@ async function lookAtMembers(numbers) {
             version: [row.version, row.commit].filter(Boolean).join(" "),
             isLearner: Boolean(member.isLearner),
             isHealthy: Boolean(row.is_healthy),
+            /* Only a standby has it. Negative numbers: not known. */
+            lag: row.lag && { revisions: Number(row.lag.revisions ?? 0), seconds: Number(row.lag.ms ?? 0) / 1000 },
             status: statuses[at],
             syncSeconds: syncs.find(({ id }) => id === member.ID)?.seconds,
             silentSeconds: Number(row.silent_s ?? 0),
@@ -116,11 +118,18 @@ function lacksLeader() {
     return !seen.hasLeader || currentFindings().some(({ name }) => name === "no_majority" || name === "no_leader");
 }
 
+/* The main site may still accept writes. */
+function isCutOff() {
+    return currentFindings().some(({ name }) => name === "standby_cut_off");
+}
+
 function summary() {
-    const { members, list } = seen;
+    const { list } = seen, members = seen.members.filter(({ lag }) => !lag), standbys = seen.members.filter(({ lag }) => lag);
+    const health = (some) => ({ healthy: some.filter(({ isHealthy }) => isHealthy).length, count: some.length });
     const tolerated = lacksLeader() ? -1 : list.tolerated_failures ?? 0;
     return [
-        say(list.has_witness ? "healthyAndWitness" : "healthyMembers", { healthy: members.filter(({ isHealthy }) => isHealthy).length, count: members.length }),
+        say(list.has_witness ? "healthyAndWitness" : "healthyMembers", health(members)),
+        ...standbys.length ? [say("healthyStandbys", health(standbys))] : [],
         say(tolerated < 0 ? "noWrites" : tolerated === 0 ? "survivesNone" : "survives", { count: tolerated }),
     ].join(" ");
 }
@@ -129,6 +138,9 @@ function summary() {
 export function verdict() {
     if (isSilent()) {
         return ["critical", say("noResponse"), say("noAnswer", { seconds: Math.round((Date.now() - seen.silentSince) / 1000) })];
+    }
+    if (isCutOff()) {
+        return ["critical", say("cutOff"), say("cutOffHere")];
     }
     if (lacksLeader()) {
         return ["critical", say("noLeader"), isCurrent() ? summary() : say("noLeaderHere")];
@@ -158,7 +170,12 @@ function badgeOf(member) {
     if (member.id === seen.own.leader && !lacksLeader()) {
         return make("span", { class: "badge leader" }, say("leader"));
     }
-    return make("span", { class: "quiet" }, say(member.isLearner ? "learner" : lacksLeader() ? "running" : "follower"));
+    return make("span", { class: "quiet" }, say(member.lag ? "standby" : member.isLearner ? "learner" : lacksLeader() ? "running" : "follower"));
+}
+
+function lagText({ revisions, seconds }) {
+    return seconds < 0 ? say("unknownLag")
+        : say("standbyLag", { count: revisions, time: seconds < 10 ? `${count(seconds, 1)} s` : duration(seconds) });
 }
 
 function card(member, actions) {
@@ -170,6 +187,7 @@ function card(member, actions) {
         make("div", { class: "title" }, make("strong", {}, member.name), badgeOf(member)),
         facts([
             [say("lastContact"), member.silentSeconds ? say("ago", { time: duration(member.silentSeconds) }) : undefined],
+            [say("standbyBehind"), member.lag && lagText(member.lag)],
             ["ID", BigInt(member.id).toString(16)],
             [say("peerUrl"), member.address],
             [say("version"), member.version || "–"],
@@ -178,7 +196,7 @@ function card(member, actions) {
                 [say("revision"), status.header.revision],
                 [say("size"), bytes(status.dbSize)],
                 [say("inUse"), bytes(status.dbSizeInUse)],
-                [say("lag"), say("entries", { count: newest - Number(status.raftAppliedIndex) })],
+                [say("lag"), member.lag ? undefined : say("entries", { count: newest - Number(status.raftAppliedIndex) })],
                 [say("sync"), member.syncSeconds ? milliseconds(1000 * member.syncSeconds) : "–"],
             ] : [],
         ]),
