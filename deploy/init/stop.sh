@@ -25,9 +25,16 @@ stay() {
     exit 0
 }
 
+# Fails on a standby or another learner. The release's values cannot decide this, because a
+# standby that has been promoted still has them.
+is_voter() {
+    ! cofrectl endpoint status -w json 2>/dev/null | grep -q '"isLearner":true'
+}
+
 # Fails once the release has been uninstalled or scaled to 0, but not if the API server is down.
 is_needed() {
     case $(cofrectl replicas "$set_name" 2>&1) in 0 | *"HTTP status 40"[134]*) return 1 ;; esac
+    is_voter || return 1
     cofrectl member ok-to-stop >/dev/null 2>&1
     [ $? = 7 ]
 }
@@ -42,8 +49,8 @@ repeat_sigterm() {
 # Two thirds of the time are for this request; the rest is reserved for leaving the cluster.
 wanted=$(cofrectl replicas "$set_name" --within $((patience_s * 2 / 3)) 2>&1) ||
     stay "cannot get the replica count from the API server: $wanted"
-# Two nodes never tolerate a failure, and a node that does not serve is not needed.
-while [ "$wanted" -ge 3 ] && [ "$number" -lt "$wanted" ] && cofrectl endpoint health >/dev/null 2>&1; do
+# Two nodes never tolerate a failure, and a node that does not serve or vote is not needed.
+while [ "$wanted" -ge 3 ] && [ "$number" -lt "$wanted" ] && is_voter && cofrectl endpoint health >/dev/null 2>&1; do
     status=0
     answer=$(cofrectl member ok-to-stop 2>&1) || status=$?
     [ "$status" != 0 ] || break

@@ -13,6 +13,10 @@ replicas:
 # `https://HOST:2379/KEY` in another cluster, or the path of a shared volume in
 # `extraVolumeMounts`.
 witness: ""
+# Makes this release a standby site: the host names or addresses of the nodes at
+# the main site, each optionally with its peer port. The release can then have
+# any number of pods up to 7.
+standbyOf: []
 # The token from which the cluster ID and member IDs are derived. Defaults to
 # the release namespace and name.
 clusterToken: ""
@@ -466,4 +470,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 4
+valuesRevision: 5

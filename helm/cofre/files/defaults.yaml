@@ -1,6 +1,7 @@
 # values.yaml without its comments, made by tests/lib/chart_values.sh.
 replicas:
 witness: ""
+standbyOf: []
 clusterToken: ""
 clusterDomain: cluster.local
 extraArgs: []
@@ -203,4 +204,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 4
+valuesRevision: 5

@@ -1,7 +1,7 @@
 {{/* Rejects values that cannot work. */}}
 {{- define "cofre.check" -}}
 {{- include "cofre.checkName" . -}}
-{{- $allowed := ternary (list 1 2 3 4 5 6 7) (list 1 3 5 7) (ne .Values.witness "") -}}
+{{- $allowed := ternary (list 1 2 3 4 5 6 7) (list 1 3 5 7) (not (empty (or .Values.witness .Values.standbyOf))) -}}
 {{- if not (has (int .Values.replicas) $allowed) -}}
 {{- fail (printf "replicas=%d: use 1, 3, 5 or 7; an even number adds a node without improving fault tolerance, unless witness is set" (int .Values.replicas)) -}}
 {{- end -}}
@@ -15,6 +15,7 @@
 {{- include "cofre.checkUsers" . -}}
 {{- include "cofre.checkCertificateUsers" .Values.auth -}}
 {{- include "cofre.checkSnapshots" . -}}
+{{- include "cofre.checkStandby" . -}}
 {{- if and .Values.ingress.enabled (not .Values.ingress.hostname) -}}
 {{- fail "ingress.enabled requires ingress.hostname" -}}
 {{- end -}}
@@ -110,6 +111,18 @@ the jobs find the peer certificate in the client Secret. */}}
 {{- end -}}
 {{- if and .Values.backup.to .Values.backup.existingClaim -}}
 {{- fail "backup.to and backup.existingClaim both specify a backup destination: set only one of them" -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "cofre.checkStandby" -}}
+{{- if and .Values.standbyOf .Values.startFromSnapshot.enabled -}}
+{{- fail "a standby copies its data from the main site: set startFromSnapshot.enabled=false, or remove standbyOf" -}}
+{{- end -}}
+{{- $first := printf "%s-0" (include "cofre.name" .) -}}
+{{- range .Values.standbyOf -}}
+{{- if hasPrefix (printf "%s." $first) . -}}
+{{- fail (printf "standbyOf contains %s, so both sites would have a node named %s: give this release a different name" . $first) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

@@ -58,7 +58,7 @@ annotations: {{- toYaml . | nindent 2 }}
 
 {{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
-serviceAccountName, and metricsPort, which also serves its health. */}}
+serviceAccountName, endpoints, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
@@ -87,7 +87,7 @@ spec:
       image: {{ include "cofre.image" $ }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: {{- toYaml .command | nindent 8 }}
-      {{- with print (include "cofre.clientEnvironment" (list $ (include "cofre.url" $))) $s3 }}
+      {{- with print (include "cofre.clientEnvironment" (list $ (.endpoints | default (include "cofre.url" $)))) $s3 }}
       env: {{- . | trim | nindent 8 }}
       {{- end }}
       {{- with .envFrom }}
@@ -153,6 +153,10 @@ spec:
 {{- end }}
 {{- with .Values.witness }}
 - { name: ETCD_WITNESS, value: {{ toYaml . }} }
+{{- end }}
+{{- with .Values.standbyOf }}
+- name: COFRE_STANDBY_OF
+  value: {{ join "," . | quote }}
 {{- end }}
 {{- include "cofre.s3Environment" . }}
 {{- if $start.enabled }}

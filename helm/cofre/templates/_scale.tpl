@@ -1,9 +1,10 @@
 {{/* Rejects a scale-down if the remaining pods might not have a quorum. It assumes that the
 pods that are not ready are among those that remain. "helm template" cannot see the cluster,
-so it checks nothing. The cluster checks each removal again, and cofre-stop waits for that. */}}
+so it checks nothing. The cluster checks each removal again, and cofre-stop waits for that.
+The quorum does not depend on standbys. */}}
 {{- define "cofre.checkScale" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "cofre.name" .) -}}
-{{- if $set -}}
+{{- if and $set (not .Values.standbyOf) -}}
 {{- $now := int $set.spec.replicas -}}
 {{- $wanted := int .Values.replicas -}}
 {{- $ready := int ($set.status.readyReplicas | default 0) -}}

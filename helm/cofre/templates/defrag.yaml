@@ -1,5 +1,14 @@
 {{- include "cofre.settle" . -}}
 {{- if .Values.defrag.enabled }}
+{{- $pod := dict "context" . "name" "defrag" "command" (list "cofrectl" "defrag" "--cluster") }}
+{{- /* On a standby, --cluster would include the main site. */}}
+{{- if .Values.standbyOf }}
+{{- $urls := list }}
+{{- range until (int .Values.replicas) }}
+{{- $urls = append $urls (printf "%s://%s-%d.%s:2379" (include "cofre.scheme" $.Values.auth.client) (include "cofre.name" $) . (include "cofre.domain" $)) }}
+{{- end }}
+{{- $_ := set (set $pod "command" (list "cofrectl" "defrag")) "endpoints" (join "," $urls) }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -15,5 +24,5 @@ spec:
     spec:
       backoffLimit: 2
       template:
-        {{- include "cofre.clientPod" (dict "context" . "name" "defrag" "command" (list "cofrectl" "defrag" "--cluster")) | nindent 8 }}
+        {{- include "cofre.clientPod" $pod | nindent 8 }}
 {{- end }}

@@ -6,6 +6,8 @@
 {{- $client := include "cofre.scheme" .Values.auth.client }}
 {{- $peer := include "cofre.scheme" .Values.auth.peer }}
 {{- $probed := ternary "metrics" "client" (ne "" (include "cofre.hasMetricsPort" .)) }}
+{{- /* A standby that is cut off stays in the Service, because it serves serializable reads. */}}
+{{- $ready := ternary "/readyz" (quote "/readyz?exclude=linearizable_read") (empty .Values.standbyOf) }}
 {{- $folders := include "cofre.secretFolders" . | trim }}
 {{- $extraSeconds := include "cofre.scaleDownWaitSeconds" . }}
 {{- $start := .Values.startFromSnapshot }}
@@ -168,7 +170,7 @@ spec:
           # begin anew, so there is practically no limit.
           startupProbe: {{- include "cofre.probe" (list . "startup" (dict "path" "/livez" "port" $probed) (dict "periodSeconds" 2 "timeoutSeconds" 8 "failureThreshold" 1000000000)) | nindent 12 }}
           livenessProbe: {{- include "cofre.probe" (list . "liveness" (dict "path" "/livez" "port" $probed) (dict "periodSeconds" 10 "timeoutSeconds" 8 "failureThreshold" 6)) | nindent 12 }}
-          readinessProbe: {{- include "cofre.probe" (list . "readiness" (dict "path" "/readyz" "port" $probed) (dict "periodSeconds" 5 "timeoutSeconds" 8 "failureThreshold" 2)) | nindent 12 }}
+          readinessProbe: {{- include "cofre.probe" (list . "readiness" (dict "path" $ready "port" $probed) (dict "periodSeconds" 5 "timeoutSeconds" 8 "failureThreshold" 2)) | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           {{- with include "cofre.containerSecurityContext" . }}
           securityContext: {{- . | nindent 12 }}

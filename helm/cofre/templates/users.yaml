@@ -14,8 +14,9 @@ data:
   {{ toYaml .existingSecretPasswordKey }}: {{ .rootPassword | toString | b64enc | quote }}
 ---
 {{- end }}
-{{- /* With memberCertAuth, the password may be outdated. */}}
-{{- if not .memberCertAuth }}
+{{- /* With memberCertAuth, the password may be outdated. A standby cannot change users, and must
+be upgradable while the main site is down. */}}
+{{- if not (or .memberCertAuth $.Values.standbyOf) }}
 # The pods enable authentication before they serve clients. This Job makes Helm wait for
 # that, and fail if root has a different password.
 apiVersion: batch/v1

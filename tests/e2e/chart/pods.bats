@@ -29,7 +29,7 @@ teardown() {
     local i
     [ ! -e api.pid ] || kill "$(cat api.pid)"
     [ ! -e objects.pid ] || kill "$(cat objects.pid)"
-    for i in 0 1 2 3 4 backup; do
+    for i in 0 1 2 3 4 main backup; do
         [ -n "${BATS_TEST_COMPLETED:-}${BATS_TEST_SKIPPED:-}" ] ||
             docker logs --tail 15 "$TAG-$i" 2>&1 | cut -c1-300
         docker rm -fv "$TAG-$i" >/dev/null 2>&1 || true
@@ -70,7 +70,7 @@ run_pods() { # NUMBER...
             -v "$PWD/credentials:/var/run/secrets/kubernetes.io/serviceaccount:ro" \
             "$COFRE_IMAGE" cofre-pod t-cofre "${args[@]}" >/dev/null
     done
-    wait_for 60 in_pod 0 etcdctl put /x 1
+    grep -q ^COFRE_STANDBY_OF= variables || wait_for 60 in_pod 0 etcdctl put /x 1
 }
 
 # A mock of the API server, which returns the number of replicas.
@@ -391,4 +391,30 @@ is_backed_up() { # TEXT
     api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {},
         "metadata": {"annotations": {"cofre/restored-by-job": "true"}}'
     kinds_are 0 0 --is-upgrade
+}
+
+@test "standbyOf: pods join as standbys, stop without waiting, scale down, and stay ready when cut off" {
+    local path
+    docker run -d --name "$TAG-main" --network "$TAG" --network-alias main -e HostIP=main \
+        -e ETCD_ROOT_PASSWORD=r00t -e ETCDCTL_USER=root:r00t "$COFRE_IMAGE" cofre-start
+    wait_for 60 in_pod main cofrectl put /x 1
+    render_pod 'standbyOf={main},replicas=2,auth.rbac.create=true,auth.rbac.rootPassword=r00t'
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    pods_ask
+    replicas_are 2
+    run_pods 0 1
+    wait_for 60 has_lines 2 ', standby, ' in_pod main cofrectl member list
+    wait_for 30 in_pod 0 cofrectl endpoint health
+    wait_for 30 in_pod 1 cofrectl defrag
+    # A voter would wait, because the main site tolerates no failure.
+    replicas_are 3
+    is "" "$(stop_pods 0)"
+    replicas_are 1
+    stop_pods 1
+    has_lines 1 ', standby, ' in_pod main cofrectl member list
+    docker kill "$TAG-main"
+    wait_for 30 eval '! in_pod 0 wget -qO- http://localhost:2379/readyz'
+    path=$(sed -n 's/.*path: "\(.readyz.*\)", port.*/\1/p' set.yaml)
+    in_pod 0 wget -qO- "http://localhost:2379$path"
+    is 1 "$(in_pod 0 cofrectl get /x --consistency s --print-value-only)"
 }

@@ -262,3 +262,17 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$(render --set extraEnvVarsCM=settings,autoCompactionMode=revision)" \
         --auto-compaction-mode=revision
 }
+
+@test "a standby site: any number of pods, and jobs that neither write nor touch the main site" {
+    local all
+    all=$(objects --set 'standbyOf={a,b:2390},replicas=2,defrag.enabled=true,auth.rbac.create=true,auth.rbac.rootPassword=r')
+    is 'a,b:2390 /readyz?exclude=linearizable_read' "$(jq -r '.[] | select(.kind == "StatefulSet").spec.template.spec.containers[0]
+        | (.env[] | select(.name == "COFRE_STANDBY_OF").value), .readinessProbe.httpGet.path' <<<"$all" | xargs)"
+    is "defrag $(echo http://t-cofre-{0,1}.t-cofre-peers.ns.svc.cluster.local:2379 | tr ' ' ,)" \
+        "$(jq -r '.[] | select(.kind == "CronJob").spec.jobTemplate.spec.template.spec.containers[0]
+            | .command[-1], (.env[] | select(.name == "ETCDCTL_ENDPOINTS").value)' <<<"$all" | xargs)"
+    is "etcdctl get helm-test" "$(jq -r '.[] | select(.kind == "Job" or .kind == "Pod").spec.containers[0].command[-1]' <<<"$all")"
+    refuses "give this release a different name" 'standbyOf={t-cofre-0.t-cofre-peers.ns.svc.main.example}'
+    refuses "set startFromSnapshot.enabled=false" 'standbyOf={a},startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c'
+    refuses standbyOf 'standbyOf={http://a:2380}'
+}

@@ -3,6 +3,8 @@
 etcdctl put helm-test "$value"
 test "$(etcdctl get helm-test --print-value-only)" = "$value"
 etcdctl del helm-test` -}}
+{{- /* A standby rejects writes. A linearizable read shows that it is in contact with the main site. */ -}}
+{{- if .Values.standbyOf }}{{ $script = "etcdctl get helm-test" }}{{ end -}}
 {{- $pod := include "cofre.clientPod" (dict "context" . "name" "test" "command" (list "sh" "-ec" $script)) | fromYaml -}}
 apiVersion: v1
 kind: Pod
