@@ -312,3 +312,106 @@ tests:
         eval_time: 2h
         exp_samples:
           - { labels: '{alertname="CofreWitnessUnavailable",instance="a"}', value: 1 }
+  - name: a distant standby that keeps up, although it reconnects often
+    interval: 1m
+    input_series:
+      - { series: 'etcd_server_is_learner{job="cofre",instance="s"}', values: 1x150 }
+      - { series: 'etcd_server_id{job="cofre",instance="s",server_id="s"}', values: 1x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="s",member_id="s"}', values: 0.4x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="s"}', values: 0.4x150 }
+      - { series: 'cofre_member_slow_seconds{job="cofre",instance="a",member="s",name="s",cause="network"}', values: 0.15x150 }
+      - { series: 'etcd_server_leader_changes_seen_total{job="cofre",instance="s"}', values: 0+1x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: []
+  - name: a standby that is behind, and an ordinary learner that reports its lag
+    interval: 1m
+    input_series:
+      - { series: 'etcd_server_is_learner{job="cofre",instance="l"}', values: 1x150 }
+      - { series: 'etcd_server_id{job="cofre",instance="l",server_id="l"}', values: 1x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="l",member_id="s"}', values: 60x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="s"}', values: 60x150 }
+      - { series: 'cofre_findings{job="cofre",instance="a",finding="standby_behind",severity="warning"}', values: 1x150 }
+    promql_expr_test:
+      - expr: count by (alertname, member_id) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofreStandbyBehind",member_id="s"}', value: 1 }
+          - { labels: '{alertname="CofreLearnerStuck"}', value: 1 }
+  - name: standbys that are down do not endanger the quorum
+    interval: 1m
+    input_series:
+      - { series: 'cofre_tolerated_failures{job="cofre",instance="a"}', values: 1x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="s"}', values: 0+60x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="a"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="b"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="b"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="c"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="c"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="s"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="s"}', values: 0x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="t"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="t"}', values: 0x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="u"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="u"}', values: 0x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofreStandbyBehind"}', value: 1 }
+          - { labels: '{alertname="CofreMemberDown"}', value: 3 }
+  - name: standbys that are up do not hide the loss of a voter
+    interval: 1m
+    input_series:
+      - { series: 'cofre_tolerated_failures{job="cofre",instance="a"}', values: 0x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="s"}', values: 0.2x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="t"}', values: 0.2x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="a"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="b"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="b"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="c"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="c"}', values: 0x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="s"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="s"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="t"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="t"}', values: 1x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofreQuorumAtRisk"}', value: 1 }
+          - { labels: '{alertname="CofreMemberDown"}', value: 1 }
+  - name: a single voter whose standby is down
+    interval: 1m
+    input_series:
+      - { series: 'cofre_tolerated_failures{job="cofre",instance="a"}', values: 0x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="a",member_id="s"}', values: 0+60x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="a"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="a",Remote="s"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="a",Remote="s"}', values: 0x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofreStandbyBehind"}', value: 1 }
+          - { labels: '{alertname="CofreMemberDown"}', value: 1 }
+  - name: a standby that is cut off, with its own Prometheus
+    interval: 1m
+    input_series:
+      - { series: 'etcd_server_is_learner{job="cofre",instance="s"}', values: 1x150 }
+      - { series: 'etcd_server_id{job="cofre",instance="s",server_id="s"}', values: 1x150 }
+      - { series: 'cofre_tolerated_failures{job="cofre",instance="s"}', values: -1x150 }
+      - { series: 'cofre_standby_lag_seconds{job="cofre",instance="s",member_id="s"}', values: 0+60x150 }
+      - { series: 'etcd_server_has_leader{job="cofre",instance="s"}', values: 0x150 }
+      - { series: 'cofre_findings{job="cofre",instance="s",finding="standby_cut_off",severity="critical"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="s",Remote="s"}', values: 1x150 }
+      - { series: 'etcd_network_known_peers{job="cofre",instance="s",Remote="a"}', values: 1x150 }
+      - { series: 'etcd_network_active_peers{job="cofre",instance="s",Remote="a"}', values: 0x150 }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - { labels: '{alertname="CofreStandbyBehind"}', value: 1 }
+          - { labels: '{alertname="CofreFinding"}', value: 1 }
+          - { labels: '{alertname="CofreMemberDown"}', value: 1 }

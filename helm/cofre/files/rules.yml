@@ -7,7 +7,8 @@ groups:
   - name: cofre
     rules:
       - alert: CofreNoLeader
-        expr: max by (namespace, job, cofre_cluster) (etcd_server_has_leader) == 0
+        # A standby without a leader may only be cut off, which CofreFinding reports.
+        expr: max by (namespace, job, cofre_cluster) (etcd_server_has_leader unless etcd_server_is_learner == 1) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -39,12 +40,20 @@ groups:
           description: The node is down, or Prometheus cannot reach it.
 
       - alert: CofreQuorumAtRisk
+        # The first part is for cofre, and ignores standbys. The second is for etcd, which does not
+        # report its fault tolerance.
         expr: >-
+          max by (namespace, job, cofre_cluster) (cofre_tolerated_failures unless etcd_server_is_learner == 1) <= 0
+          and on (namespace, job, cofre_cluster) (
+          max by (namespace, job, cofre_cluster, Remote) (etcd_network_active_peers unless on (job, instance) etcd_server_is_learner == 1) == 0
+          unless on (namespace, job, cofre_cluster, Remote) label_replace(cofre_standby_lag_seconds, "Remote", "$1", "member_id", "(.*)"))
+          or
           max by (namespace, job, cofre_cluster) (sum by (namespace, job, cofre_cluster, instance) (etcd_network_active_peers))
           <= floor(max by (namespace, job, cofre_cluster) (sum by (namespace, job, cofre_cluster, instance) (etcd_network_known_peers)) / 2)
           and
           max by (namespace, job, cofre_cluster) (sum by (namespace, job, cofre_cluster, instance) (etcd_network_active_peers)) + 1
           < max by (namespace, job, cofre_cluster) (sum by (namespace, job, cofre_cluster, instance) (etcd_network_known_peers))
+          unless on (namespace, job, cofre_cluster) cofre_tolerated_failures
         for: 3m
         labels: { severity: critical }
         annotations:
@@ -63,11 +72,22 @@ groups:
             {{ $labels.instance }} cannot reach the witness storage, or
             found no state there. Check its log for the cause.
 
+      # The lag of a standby that does not respond keeps growing.
+      - alert: CofreStandbyBehind
+        expr: max by (namespace, job, cofre_cluster, member_id) (cofre_standby_lag_seconds) > 10
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "Standby {{ $labels.member_id }} of {{ or $labels.cofre_cluster $labels.job }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            If the main site is lost, writes from that time may be lost. Check that the
+            standby is running, its disk, and the network between the sites.
+
       # Findings that have their own alert are excluded.
       - alert: CofreFinding
         expr: >-
           max by (namespace, job, cofre_cluster, finding, severity) (cofre_findings{severity!="info",
-          finding!~"no_leader|no_majority|member_down|member_slow|witness_unavailable|certificate|prefix_quota"}) > 0
+          finding!~"no_leader|no_majority|member_down|member_slow|standby_behind|witness_unavailable|certificate|prefix_quota"}) > 0
         for: 5m
         annotations:
           summary: "{{ or $labels.cofre_cluster $labels.job }} reports a problem: {{ $labels.finding }}"
@@ -86,7 +106,10 @@ groups:
             the problem is likely to recur.
 
       - alert: CofreLeaderChanges
-        expr: max by (namespace, job, cofre_cluster) (increase(etcd_server_leader_changes_seen_total[15m])) >= 4
+        # A standby counts a change whenever it reconnects.
+        expr: >-
+          max by (namespace, job, cofre_cluster)
+          (increase(etcd_server_leader_changes_seen_total[15m]) unless etcd_server_is_learner == 1) >= 4
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -97,7 +120,10 @@ groups:
 
       # Each member reports on all members, so `instance` would identify the wrong one.
       - alert: CofreSlowMember
-        expr: max by (namespace, job, cofre_cluster, name, cause) (cofre_member_slow_seconds) > 0
+        # Writes do not wait for a standby, which is expected to be far away.
+        expr: >-
+          max by (namespace, job, cofre_cluster, name, cause) (cofre_member_slow_seconds
+          unless on (namespace, job, cofre_cluster, member) label_replace(cofre_standby_lag_seconds, "member", "$1", "member_id", "(.*)")) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -162,14 +188,17 @@ groups:
           description: "Run `cofrectl defrag --cluster` to reclaim the unused space. The cluster stays available."
 
       - alert: CofreLearnerStuck
-        expr: etcd_server_is_learner == 1
+        # A standby is a learner permanently. It reports its own lag once it has caught up.
+        expr: >-
+          etcd_server_is_learner == 1 unless on (job, instance) (cofre_standby_lag_seconds
+          and on (job, instance, member_id) label_replace(etcd_server_id, "member_id", "$1", "server_id", "(.*)"))
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has been a learner for an hour"
           description: >-
             Learners cannot vote. Once it has caught up, run `cofrectl member promote`
-            to make it a voting member.
+            to make it a voting member. If it is a standby, it has never caught up; check its log.
 
       - alert: CofreCertificateEnds
         expr: cofre_certificate_expiry_timestamp_seconds - time() < 30 * 86400

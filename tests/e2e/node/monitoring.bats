@@ -2,6 +2,7 @@
 # The alert rules and the dashboard, checked by Prometheus with the metrics of running nodes.
 load ../helper
 load ../chart
+load ../standby
 
 FILES=$ROOT/helm/cofre/files
 
@@ -109,11 +110,11 @@ metrics() {
     port=$(free_port)
     backups=$(free_port)
     URL=http://127.0.0.1:$port
-    # Certificates, a witness and a webhook have metrics only where they are used.
-    PEER_SCHEME=https cluster_init 4 --peer-auto-tls --witness "$BATS_TEST_TMPDIR/witness"
-    PEER_SCHEME=https cluster_start
-    ctl put /a 1
-    ctl hook add unused/ "$URL/unused"
+    # Certificates, a witness, standbys and a webhook have metrics only where they are used.
+    PEER_SCHEME=https sites_init 2 2 --peer-auto-tls --witness "$BATS_TEST_TMPDIR/witness"
+    PEER_SCHEME=https sites_start
+    ctl_on 1 put /a 1
+    ctl_on 1 hook add unused/ "$URL/unused"
     background backup "$COFRECTL" --endpoints="$(endpoints)" \
         backup save "$DIR/backups" --every 1h --metrics-port "$backups"
     configure "$backups"
