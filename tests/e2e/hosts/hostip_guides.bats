@@ -223,3 +223,29 @@ step_tls_off() {
         sed "s,/data/,/$NET.1.etcd/,; s/<time>/*/; s/<first revision>/1 --dial-timeout 1m --command-timeout 1m/" >script
     has "$(on 1 "docker compose run --rm --no-deps etcd sh <$DIR/script")" set-aside
 }
+
+@test "a standby with TLS and only HostIP passes its health check, takes backups, and takes over" {
+    local i
+    HOSTS=(1 2)
+    in_turn prepare_host
+    for i in 1 2; do
+        printf '%s\n' COMPOSE_FILE=deploy/compose/hostip-tls.yml CaFolder=/etc/cofre-ca "HostIP=$NET.$i" >"$i/cofre/.env"
+    done
+    on 1 docker compose up -d --wait
+    on 1 cat /etc/cofre-ca/ca.pem >ca.pem
+    TLS=(--cacert ca.pem)
+    as_root 1 put "written/$((++WRITTEN))" value
+    copy_ca 2 1
+    set_env 2 "COFRE_STANDBY_OF=$NET.1" COMPOSE_PROFILES=backup
+    on 2 docker compose up -d --wait
+    has "$(as_root 1 member list)" ", standby, $NET.2, https://$NET.2:2380"
+    await_backup --from /backups
+    on 1 docker compose stop
+    wait_for 30 on 2 docker compose exec -T etcd cofre-recover --yes
+    wait_for 30 as_root 2 put "written/$((++WRITTEN))" value
+    # The node's name changes with this setting, but its data directory must not.
+    set_env 2 COFRE_STANDBY_OF=
+    on 2 docker compose up -d --wait
+    HOSTS=(2)
+    wait_for 30 check_host 2
+}
