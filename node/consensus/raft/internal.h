@@ -179,6 +179,7 @@ struct raft {
     /* Until this index is applied, the leader accepts no conf change. */
     uint64_t pending_conf_index;
     uint64_t uncommitted_bytes;
+    uint64_t uncommitted_bytes_cap; /* see raft_cap_uncommitted() */
 
     struct raft_read *reads; /* oldest first */
     uint32_t read_count;

@@ -564,6 +564,8 @@ bool raft_log_is_full(const struct raft *r);
  * log_bytes_max to half of that, and log_bytes_accepted_max to their sum. 0
  * restores them. */
 void raft_cap_log(struct raft *r, uint64_t bytes);
+/* Replaces raft_config.uncommitted_bytes_max. 0 restores it. */
+void raft_cap_uncommitted(struct raft *r, uint64_t bytes);
 /* Tells a follower whether the leader needs lagging members for a quorum. */
 void raft_set_needed(struct raft *r, bool is_needed);
 

@@ -31,9 +31,15 @@ static bool raft_replication_fits(const struct raft *r,
                                   uint32_t count)
 {
     uint64_t size = raft_entries_bytes(entries, count);
-    return r->config.uncommitted_bytes_max == 0 || size == 0 ||
-           r->uncommitted_bytes == 0 ||
-           r->uncommitted_bytes + size <= r->config.uncommitted_bytes_max;
+    uint64_t max = r->uncommitted_bytes_cap ? r->uncommitted_bytes_cap
+                                            : r->config.uncommitted_bytes_max;
+    return max == 0 || size == 0 || r->uncommitted_bytes == 0 ||
+           r->uncommitted_bytes + size <= max;
+}
+
+void raft_cap_uncommitted(struct raft *r, uint64_t bytes)
+{
+    r->uncommitted_bytes_cap = bytes;
 }
 
 bool raft_conf_change_pending(const struct raft *r)

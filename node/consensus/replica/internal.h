@@ -41,6 +41,8 @@ struct replica_window {
     struct list proposals; /* in the order in which they entered */
     uint64_t count, bytes;
     uint64_t entered_ms; /* when the last one entered */
+    /* An entry whose commit is being timed, and since when. */
+    uint64_t timed_index, timed_ms;
 };
 
 struct replica {
@@ -94,6 +96,7 @@ void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
 
 /* window.c */
+void replica_window_tick(struct replica *r);
 void replica_window_enter(struct replica *r, struct replica_proposal *p);
 /* Does nothing if the proposal is not in the window. */
 void replica_window_leave(struct replica *r, struct replica_proposal *p);

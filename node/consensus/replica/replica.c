@@ -178,6 +178,7 @@ void replica_tick(struct replica *r, uint64_t now_ms)
         r->waits_for_witness ? r->witness_wait_ticks + 1 : 0;
     r->waits_for_witness = false;
     raft_tick(r->raft);
+    replica_window_tick(r);
     replica_proposals_retry(r);
     replica_proposals_expire(r);
     replica_reads_expire(r);

@@ -18,6 +18,20 @@ bool replica_window_is_open(const struct replica *r)
            r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS;
 }
 
+/* A proposal that times out leaves the window, but stays in the log. So while
+ * commits take longer than that, a leader accepts only a small backlog, or the
+ * clients' retries would fill its memory. */
+void replica_window_tick(struct replica *r)
+{
+    struct replica_window *w = &r->window;
+    if (r->status.role != RAFT_LEADER || r->status.commit >= w->timed_index) {
+        w->timed_index = r->status.last_index;
+        w->timed_ms = r->now_ms;
+    }
+    bool is_late = r->now_ms - w->timed_ms >= r->config.request_timeout_ms;
+    raft_cap_uncommitted(r->raft, is_late ? ADMIT_LARGE_BYTES : 0);
+}
+
 void replica_window_enter(struct replica *r, struct replica_proposal *p)
 {
     struct replica_window *w = &r->window;

@@ -196,6 +196,34 @@ static void a_probe_opens_a_window_that_is_full_of_lost_entries(void **state)
     finish();
 }
 
+static uint64_t last_index_after_a_large_proposal(struct asked *a, uint64_t id)
+{
+    *a = (struct asked){
+        .base = {.id = id, .data = bytes_new(3 << 20), .done = asked_done}};
+    memset(a->base.data->data, 0, a->base.data->size);
+    replica_propose(rig.r, &a->base);
+    pass();
+    return replica_status(rig.r)->last_index;
+}
+
+static void retries_do_not_fill_the_log_while_nothing_commits(void **state)
+{
+    struct asked a[3], small;
+    lead_alone();
+    uint64_t last = last_index_after_a_large_proposal(&a[0], 60);
+    tick(TIMEOUT_MS / TICK_MS + 1);
+    assert_int_equal(a[0].err, ERR_TIMEOUT);
+    assert_int_equal(last_index_after_a_large_proposal(&a[1], 61), last);
+    ask(&small, 62);
+    pass();
+    assert_int_equal(replica_status(rig.r)->last_index, last + 1);
+
+    sync_log();
+    tick(1);
+    assert_int_equal(last_index_after_a_large_proposal(&a[2], 63), last + 3);
+    finish();
+}
+
 static void
 a_deferred_proposal_waits_for_admission_or_its_deadline(void **state)
 {
@@ -468,6 +496,7 @@ int main(void)
         cmocka_unit_test(
             the_window_closes_before_the_queue_to_the_leader_is_full),
         cmocka_unit_test(a_probe_opens_a_window_that_is_full_of_lost_entries),
+        cmocka_unit_test(retries_do_not_fill_the_log_while_nothing_commits),
         cmocka_unit_test(
             a_deferred_proposal_waits_for_admission_or_its_deadline),
         cmocka_unit_test(what_only_a_leader_may_say_waits_for_no_other),
