@@ -15,6 +15,10 @@ enum {
     PAUSE_MS_MIN = 20,
     PAUSE_MS_MAX = 500,
     ENDPOINT_NAME_MAX = 300,
+    /* An endpoint with this many more open calls than another one is skipped.
+       A frozen member would otherwise hold all calls that admission.c allows.
+     */
+    CALLS_AHEAD_MAX = 4,
 };
 
 struct upstream_endpoint {
@@ -24,6 +28,7 @@ struct upstream_endpoint {
     struct grpc_channel *channel;
     uint64_t down_until_ms;
     uint32_t refs; /* calls and streams that use it */
+    uint32_t call_count;
     bool is_listed;
     struct list in_left;
 };
@@ -260,11 +265,14 @@ struct upstream_endpoint *upstream_pick(struct upstream *u)
 {
     uint64_t now = loop_now_ms(u->config.loop);
     uint32_t at = u->next;
+    const struct upstream_endpoint *best = NULL;
     for (uint32_t i = 0; i < u->count; i++) {
         uint32_t one = (u->next + i) % u->count;
-        if (u->endpoints[one]->down_until_ms <= now) {
+        const struct upstream_endpoint *e = u->endpoints[one];
+        if (e->down_until_ms <= now &&
+            (!best || e->call_count + CALLS_AHEAD_MAX <= best->call_count)) {
+            best = e;
             at = one;
-            break;
         }
     }
     u->next = (at + 1) % u->count;
@@ -311,6 +319,9 @@ void upstream_note(struct upstream_endpoint *e, enum grpc_end end,
 
 static void leave_endpoint(struct upstream_call *c)
 {
+    if (c->endpoint) {
+        c->endpoint->call_count--;
+    }
     upstream_unref(c->endpoint);
     c->endpoint = NULL;
 }
@@ -409,6 +420,7 @@ static void attempt_call(void *ctx)
         return;
     }
     c->endpoint = upstream_pick(c->upstream);
+    c->endpoint->call_count++;
     struct grpc_channel *ch = c->endpoint->channel;
     if (c->request.is_stream) {
         grpc_channel_free(c->own);

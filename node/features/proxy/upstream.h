@@ -1,7 +1,7 @@
 /*
- * The members behind the proxy: one connection to each, used in turn. A call
- * that reached no member is sent to the next one; an idempotent call even when
- * its connection was lost.
+ * The members behind the proxy: one connection to each, used in turn unless
+ * its calls pile up. A call that reached no member is sent to the next one; an
+ * idempotent call even when its connection was lost.
  *
  * The list of endpoints may change (upstream_set()). New calls use only the new
  * list. Calls at a removed endpoint stay there, since its member may still

@@ -95,6 +95,38 @@ static void set_only(int server)
     assert_true(upstream_set(upstream, &servers[server].endpoint, 1));
 }
 
+static void answer_on_second(struct server *s, struct grpc_call *call,
+                             struct slice message)
+{
+    if (s == &servers[1]) {
+        answer(s, call, message);
+    } else {
+        held = call;
+    }
+}
+
+static void test_silent_member_gets_few_calls(void **state)
+{
+    struct caller c[40];
+    const struct endpoint both[] = {servers[0].endpoint, servers[1].endpoint};
+    int unanswered = 0;
+    serve = answer_on_second;
+    upstream_set(upstream, both, 2);
+    for (int i = 0; i < 40; i++) {
+        held = NULL;
+        start(&c[i], "/t.T/Echo", false);
+        WAIT_FOR(c[i].statuses || held);
+    }
+    for (int i = 0; i < 40; i++) {
+        if (c[i].statuses == 0) {
+            unanswered++;
+            upstream_cancel(c[i].call);
+        }
+    }
+    held = NULL;
+    assert_in_range(unanswered, 1, 4);
+}
+
 static void test_call_under_way_stays(void **state)
 {
     struct caller c;
@@ -224,6 +256,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(test_silent_member_gets_few_calls),
         TEST(test_call_under_way_stays),
         TEST(test_same_endpoint_keeps_its_connection),
         TEST(test_changed_by_an_answer),
