@@ -69,13 +69,18 @@ int auth_load(struct auth *a, struct kvdb *db)
     a->db = db;
     a->is_on = false;
     a->revision = 0;
-    auth_table_clear(&a->users);
+    struct auth_table users_before = a->users;
+    a->users.list = NULL;
+    a->users.count = 0;
     auth_table_clear(&a->roles);
     int err = kvdb_each(db, KVDB_AUTH, load_number, a);
     if (err == 0 && a->revision == 0) {
         auth_save_revision(a); /* etcd's first revision is 1, too */
     }
     err = err ? err : kvdb_each(db, KVDB_AUTH_USERS, load_user, a);
+    /* A snapshot skips the entries that would have revoked tokens. */
+    auth_tokens_drop_changed(a, &users_before);
+    auth_table_clear(&users_before);
     return err ? err : kvdb_each(db, KVDB_AUTH_ROLES, load_role, a);
 }
 

@@ -126,5 +126,7 @@ void auth_token_add(struct auth *a, struct slice user, struct slice prefix,
                     uint64_t index, uint64_t now_ms, struct buf *ret_token);
 /* Removes the simple tokens of one user, or all if user.data is NULL. */
 void auth_tokens_drop(struct auth *a, struct slice user);
+/* Removes those of users who are gone, or had another password in `before`. */
+void auth_tokens_drop_changed(struct auth *a, const struct auth_table *before);
 
 #endif

@@ -73,6 +73,21 @@ void auth_tokens_drop(struct auth *a, struct slice user)
     }
 }
 
+void auth_tokens_drop_changed(struct auth *a, const struct auth_table *before)
+{
+    list_each(it, next, &a->token_order)
+    {
+        struct token *t = container_of(it, struct token, order);
+        struct slice name = auth_tokens_user_of(t);
+        const struct auth_user *old =
+            auth_user_of(auth_table_find(before, name));
+        const struct auth_user *now = auth_user_find(a, name);
+        if (!old || !now || !slice_eq(old->hash, now->hash)) {
+            auth_token_free(a, t);
+        }
+    }
+}
+
 void auth_token_add(struct auth *a, struct slice user, struct slice prefix,
                     uint64_t index, uint64_t now_ms, struct buf *ret_token)
 {

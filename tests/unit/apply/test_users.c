@@ -2,7 +2,7 @@
  */
 #include "../store.h"
 
-#include "auth/auth.h"
+#include "auth/internal.h"
 #include "base/rng.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
@@ -231,6 +231,58 @@ static void stays(void **state)
     store_close(&s);
 }
 
+/* A snapshot replaces the entries that would have revoked the tokens. */
+static void reloading_revokes_tokens(void **state)
+{
+    static const char *const names[] = {"kept", "changed", "deleted"};
+    struct test_store s;
+    const struct auth_tokens tokens = {
+        .kind = AUTH_SIMPLE, .bcrypt_cost = 4, .ttl_ms = 1000};
+    struct auth *leader = auth_new(&tokens), *behind = auth_new(&tokens);
+    Pb__UserAddOptions options = PB__USER_ADD_OPTIONS__INIT;
+    Pb__AuthUserAddRequest add = PB__AUTH_USER_ADD_REQUEST__INIT;
+    Pb__AuthUserChangePasswordRequest change =
+        PB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    Pb__AuthUserDeleteRequest delete = PB__AUTH_USER_DELETE_REQUEST__INIT;
+    store_new(&s);
+    assert_int_equal(auth_load(leader, s.db), 0);
+    mvcc_begin(s.mvcc);
+    add.options = &options;
+    add.password = change.password = text("s3cret");
+    for (int i = 0; i < 3; i++) {
+        add.name = text(names[i]);
+        assert_int_equal(run(leader, ENTRY_AUTH_USER_ADD, &add), 0);
+    }
+    mvcc_end(s.mvcc, 1, 1);
+    store_flush(&s);
+    assert_int_equal(auth_load(behind, s.db), 0);
+    struct buf issued[3];
+    for (int i = 0; i < 3; i++) {
+        issued[i] = (struct buf)BUF_INIT(100);
+        auth_token_add(behind, slice_str(names[i]), slice_str(names[i]), 5, 0,
+                       &issued[i]);
+    }
+
+    mvcc_begin(s.mvcc);
+    change.name = text("changed");
+    delete.name = text("deleted");
+    assert_int_equal(run(leader, ENTRY_AUTH_USER_CHANGE_PASSWORD, &change), 0);
+    assert_int_equal(run(leader, ENTRY_AUTH_USER_DELETE, &delete), 0);
+    mvcc_end(s.mvcc, 2, 1);
+    store_flush(&s);
+    assert_int_equal(auth_load(behind, s.db), 0);
+    for (int i = 0; i < 3; i++) {
+        struct auth_caller who;
+        assert_int_equal(
+            auth_check_token(behind, buf_slice(&issued[i]), 0, 0, &who),
+            i == 0 ? 0 : ERR_BAD_TOKEN);
+        buf_release(&issued[i]);
+    }
+    auth_free(leader);
+    auth_free(behind);
+    store_close(&s);
+}
+
 /* ---- passwords ---- */
 
 static void check_login(const struct auth *a, const char *password)
@@ -326,6 +378,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(allows_what_the_roles_say),
         cmocka_unit_test(stays),
+        cmocka_unit_test(reloading_revokes_tokens),
         cmocka_unit_test(plain_passwords),
         cmocka_unit_test(names),
         cmocka_unit_test(any_bytes),
