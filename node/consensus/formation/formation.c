@@ -532,6 +532,7 @@ void formation_decide(struct formation *f,
     ret->cluster = formation_find_cluster(f, reports, &ret->why);
     if (ret->cluster) {
         f->has_seen_standby |=
+            ret->cluster->has_other_site ||
             members_count_standbys(&ret->cluster->members) > 0;
         ret->action = formation_join(f, reports, ret);
     } else if (ret->why.size) {

@@ -81,6 +81,7 @@ struct formation_report {
     bool was_written;  /* the cluster has stored keys, users or limits; true if
                           not reported */
     int64_t changed_s; /* Unix time of the last change; 0: not known */
+    bool has_other_site; /* it runs with --standby-of */
 };
 
 /* The JSON of a report. */
@@ -113,7 +114,8 @@ struct formation {
     /* The same for one of several hosts. They must not start an empty cluster
      * where clients expect the old one. */
     bool has_moved_away;
-    bool has_seen_standby; /* in a report, or among the former members */
+    /* A report or the former members show that there are two sites. */
+    bool has_seen_standby;
     /* The report of the member that has connected, or of a former one; NULL:
      * none. */
     const struct formation_report *caller;

@@ -54,13 +54,14 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
         buf_printf(out, "%s\"%" PRIx64 "\"", i ? "," : "",
                    r->members.removed[count - 1 - i]);
     }
-    buf_printf(
-        out,
-        "],\"cluster\":\"%" PRIx64 "\",\"member\":\"%" PRIx64
-        "\",\"leader\":%s,\"written\":%s,\"revision\":%" PRId64
-        ",\"changed\":%" PRId64 ",\"members\":",
-        r->members.cluster_id, r->member_id, r->has_leader ? "true" : "false",
-        r->was_written ? "true" : "false", r->lineage.revision, r->changed_s);
+    buf_printf(out,
+               "],\"cluster\":\"%" PRIx64 "\",\"member\":\"%" PRIx64
+               "\",\"leader\":%s,\"written\":%s,\"revision\":%" PRId64
+               ",\"changed\":%" PRId64 ",%s\"members\":",
+               r->members.cluster_id, r->member_id,
+               r->has_leader ? "true" : "false",
+               r->was_written ? "true" : "false", r->lineage.revision,
+               r->changed_s, r->has_other_site ? "\"other_site\":true," : "");
     struct buf list = BUF_INIT(SIZE_MAX);
     members_to_json(&r->members, &list);
     text_json_string(out, buf_slice(&list));
@@ -139,6 +140,7 @@ static int formation_read_member(const json_t *root, const char *members,
         formation_read_number(json_object_get(root, "cluster"));
     r->has_leader = json_is_true(json_object_get(root, "leader"));
     r->was_written = !json_is_false(json_object_get(root, "written"));
+    r->has_other_site = json_is_true(json_object_get(root, "other_site"));
     r->changed_s = json_integer_value(json_object_get(root, "changed"));
     return err;
 }

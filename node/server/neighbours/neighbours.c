@@ -118,6 +118,7 @@ static struct formation_report neighbours_own_report(struct node *n)
         .has_leader = node_leader_is_current(n),
         .was_written = node_was_written(n),
         .changed_s = last.to_s,
+        .has_other_site = n->config->standby_of.count > 0,
     };
     r.members.cluster_id = n->cluster_id;
     return r;
