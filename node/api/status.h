@@ -58,6 +58,9 @@
     X(NOT_LEADER, FAILED_PRECONDITION, "etcdserver: not leader")              \
     X(LEARNER, FAILED_PRECONDITION, PROTO_LEARNER_TEXT)                       \
     X(STANDBY, FAILED_PRECONDITION, PROTO_STANDBY_TEXT)                       \
+    X(STANDBY_BEHIND, UNAVAILABLE,                                            \
+      "cofre: this standby is behind and may have outdated users; send "      \
+      "membership changes to a voter")                                        \
     X(BAD_TRANSFEREE, FAILED_PRECONDITION,                                    \
       "etcdserver: bad leader transferee")                                    \
     X(BAD_MEMBER_URLS, INVALID_ARGUMENT, PROTO_BAD_MEMBER_URLS_TEXT)          \

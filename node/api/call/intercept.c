@@ -34,10 +34,21 @@ static bool standby_serves(const struct grpc_call *call)
                : rpc != RPC_Lease_LeaseKeepAlive;
 }
 
+/* The entry of a membership change has no user, so only the member that gets
+ * the call checks the permission. */
+static bool changes_members(const struct api_rpc *rpc)
+{
+    return rpc->does == RPC_ACTS && strncmp(rpc->method.path, RPC_OF_Cluster,
+                                            strlen(RPC_OF_Cluster)) == 0;
+}
+
 static int api_intercept_learner(const struct api *a,
                                  const struct grpc_call *call)
 {
     if (api_is_standby(a)) {
+        if (changes_members(api_rpc_of(a, call)) && api_is_cut_off(a)) {
+            return API_STANDBY_BEHIND;
+        }
         return standby_serves(call) ? 0 : API_STANDBY;
     }
     return learner_serves(api_rpc_of(a, call)) ? 0 : API_LEARNER;

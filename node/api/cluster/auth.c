@@ -314,12 +314,6 @@ static void auth_login_applied(struct api_call *c)
     api_auth_compare(c);
 }
 
-static bool api_auth_is_cut_off(const struct api *a)
-{
-    const struct api_callbacks *callbacks = &a->config.callbacks;
-    return callbacks->is_cut_off && callbacks->is_cut_off(callbacks->ctx);
-}
-
 /* The entry of a login changes only the tokens in memory. So a standby can
  * apply it without the log, but no other member then knows a simple token. */
 static void api_auth_apply_locally(struct api_call *c, struct slice entry)
@@ -354,7 +348,7 @@ static void propose_token(struct password_job *s)
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
                     slice_of(prefix, sizeof prefix));
-    if (api_auth_is_cut_off(s->base.api)) {
+    if (api_is_cut_off(s->base.api)) {
         api_auth_apply_locally(&s->base, buf_slice(&entry));
     } else {
         api_propose(&s->base, ENTRY_AUTHENTICATE, buf_slice(&entry),
@@ -437,7 +431,7 @@ void api_auth_authenticate(struct grpc_call *call, struct slice message)
     struct login *l = api_call_new_sized(call, sizeof *l);
     l->job.name = fields[AUTHENTICATE_REQUEST_NAME];
     l->job.given = fields[AUTHENTICATE_REQUEST_PASSWORD];
-    if (api_auth_is_cut_off(api_of(call))) {
+    if (api_is_cut_off(api_of(call))) {
         api_auth_compare(&l->job.base);
     } else {
         api_read(&l->job.base, api_auth_compare);

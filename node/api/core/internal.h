@@ -190,6 +190,8 @@ void api_encode_ids(struct api *a);
 /* ---- rpc.c ---- */
 bool api_is_leader(const struct api *a);
 bool api_is_standby(const struct api *a);
+/* Whether this is a standby that is too far behind to rely on the voters. */
+bool api_is_cut_off(const struct api *a);
 
 /* ---- status.c ---- */
 /* Counts a rejection, and returns the buffer for its text. */

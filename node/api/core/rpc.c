@@ -52,3 +52,9 @@ bool api_is_standby(const struct api *a)
             : NULL;
     return self && self->is_standby;
 }
+
+bool api_is_cut_off(const struct api *a)
+{
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    return callbacks->is_cut_off && callbacks->is_cut_off(callbacks->ctx);
+}
