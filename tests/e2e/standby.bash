@@ -70,7 +70,7 @@ lag_on() { # MEMBER seconds|revisions STANDBY-ID
 }
 
 # Restarts the node as cofre-start does after cofre-recover.
-recover_on() { # MEMBER
+take_over_on() { # MEMBER
     ETCD_DATA_DIR=$DIR/$1.data ctl_on "$1" host recover --yes
     wait_for 30 node_dead "$1"
     rm "$DIR/$1.data/recover"

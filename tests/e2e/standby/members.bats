@@ -123,21 +123,25 @@ restart_when_removed() { # START-FUNCTION MEMBER...
 }
 
 @test "the standbys take over, and the old site is fenced and becomes their standby" {
-    local i best=
+    local i best='' asks=()
     sites_init 3 3
     sites_start
     run ! env ETCD_DATA_DIR="$DIR/4.data" "$COFRECTL" --endpoints "$(node_url 4)" host recover --yes
     has "$output" 'the cluster has a leader'
     lose_main_site
     for i in 4 5 6; do
-        run env ETCD_DATA_DIR="$DIR/$i.data" "$COFRECTL" --endpoints "$(node_url "$i")" host recover
-        [ "$status" != 0 ] || { best=$i && break; }
-        has "$output" 'has more recent data'
+        ETCD_DATA_DIR="$DIR/$i.data" ctl_on "$i" host recover >"$DIR/$i.answer" 2>&1 &
+        asks+=($!)
     done
+    for i in 4 5 6; do
+        if wait "${asks[i - 4]}"; then best+=$i; else grep 'run this command on that node' "$DIR/$i.answer"; fi
+    done
+    [[ $best == [456] ]]
+    output=$(<"$DIR/$best.answer")
     [[ $output =~ "copy is "[0-9]+" s old" ]]
     has "$output" 'a lock can have a holder at each'
     has "$output" 'Nothing has been changed'
-    recover_on "$best"
+    take_over_on "$best"
     wait_for 30 ctl_on "$best" put after 1
     (($(revision_on "$best") > LAST))
     (($(ctl_on "$best" get x -w json | jq .header.raft_term) > TERM_SEEN + 1000))
@@ -167,7 +171,7 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     sites_init 3 1
     sites_start
     lose_main_site
-    recover_on 4
+    take_over_on 4
     wait_for 30 ctl_on 4 put after 1
     rm -r "$DIR/1.data"
     for i in 1 2 3; do site_start "$i"; done
@@ -179,7 +183,7 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     sites_init 1 1
     sites_start
     lose_main_site
-    recover_on 2
+    take_over_on 2
     wait_for 30 ctl_on 2 put after 1
     site_start 1
     restart_when_removed site_start 1

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <math.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,7 @@ struct recover_member {
     bool lacks_store;     /* it waits for the store of another member */
     bool has_witness;     /* its cluster has or needs a witness */
     uint64_t term, index; /* position of the last log entry */
-    double lag_s;         /* of a standby; negative: not known */
+    double lag_s;         /* of a standby; -1 or infinite: not known */
 };
 
 struct recover_survey {
@@ -197,6 +198,18 @@ static bool recover_is_equal(const struct recover_survey *a,
     return is_equal;
 }
 
+/* A standby that has just stopped may be restarting for its own takeover. */
+static void recover_keep_standbys(const struct recover_survey *before,
+                                  struct recover_survey *s)
+{
+    for (size_t i = 0; i < s->count && i < before->count; i++) {
+        const struct recover_member *m = &before->list[i];
+        if (m->is_standby && m->id == s->list[i].id && !s->list[i].answers) {
+            s->list[i] = *m;
+        }
+    }
+}
+
 /* Returns the first survey that equals the previous one, or the last. A single
  * one can be wrong: a node reports a dead leader until its election timeout,
  * and a busy node may not respond in time. */
@@ -212,6 +225,7 @@ static void recover_look_twice(struct cli *x, struct host_node *h,
         usleep(took_ms < INTERVAL_MS ? (INTERVAL_MS - took_ms) * 1000 : 0);
         began_ms = clock_now_ns() / 1000000;
         recover_look(x, h, ret);
+        recover_keep_standbys(&before, ret);
         if (recover_is_equal(&before, ret)) {
             return;
         }
@@ -239,7 +253,9 @@ static void recover_print_longer_logs(const struct recover_survey *s,
     }
 }
 
-/* Exits the process unless this standby has the best data that is left. */
+/* Exits the process unless this standby has the best data that is left. Equal
+ * logs are usual, and the lowest ID then wins, because the command may be run
+ * on all hosts at once. */
 static void recover_check_standby(const struct recover_survey *s,
                                   const struct recover_member *self)
 {
@@ -247,16 +263,19 @@ static void recover_check_standby(const struct recover_survey *s,
     for (size_t i = 0; i < s->count; i++) {
         const struct recover_member *m = &s->list[i];
         if (m->is_standby && m->answers && !m->lacks_store &&
-            recover_has_more(m, best)) {
+            (recover_has_more(m, best) ||
+             (!recover_has_more(best, m) && m->id < best->id))) {
             best = m;
         }
     }
     if (best != self) {
-        cli_exit(CLI_EXIT_ERROR,
-                 "%s has more recent data; run this command on that node",
-                 best->name);
+        cli_exit(CLI_EXIT_ERROR, "%s has %s; run this command on that node",
+                 best->name,
+                 recover_has_more(best, self)
+                     ? "more recent data"
+                     : "the same data, and only one standby may take over");
     }
-    if (self->lag_s < 0) {
+    if (self->lag_s < 0 || isinf(self->lag_s)) {
         puts("This standby does not know when it was last up to date. It may "
              "lack any write.");
     } else {
