@@ -25,6 +25,7 @@ struct node_initial_auth {
     struct replica_proposal proposal;
     bool is_waiting; /* for one of those two */
     bool is_waived;  /* An operator has disabled authentication again. */
+    bool has_warned;
     struct arena plan;
     const struct authfile_step *step; /* NULL: only AuthEnable remains */
 };
@@ -199,6 +200,17 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
     }
     if (initial_auth_has_marker(s)) {
         s->is_waived = true;
+        return;
+    }
+    /* A standby's settings must not lock out the main site's clients. */
+    const struct member *self = members_find(&s->node->members, s->node->id);
+    if (self && self->is_standby) {
+        if (!s->has_warned) {
+            log_warn("this standby serves no clients until authentication is "
+                     "enabled at the main site",
+                     LOG_STR("setting", s->setting));
+        }
+        s->has_warned = true;
         return;
     }
     err = initial_auth_plan(s, &why);

@@ -222,7 +222,8 @@ static void findings_lag_metric(const Pbf__ListResponse *list, bool is_time,
         is_time ? "cofre_standby_lag_seconds" : "cofre_standby_lag_revisions";
     metric_head(out, "gauge", name,
                 is_time
-                    ? "Age of the oldest write that a standby may lack."
+                    ? "Age of the oldest write that a standby may lack; +Inf "
+                      "if unknown."
                     : "Number of revisions that a standby is known to lack.");
     for (size_t i = 0; i < list->n_members; i++) {
         const Pbf__Lag *lag = list->members[i]->lag;
@@ -231,6 +232,9 @@ static void findings_lag_metric(const Pbf__ListResponse *list, bool is_time,
                        list->members[i]->id,
                        is_time ? (double)lag->ms / 1000
                                : (double)lag->revisions);
+        } else if (lag && is_time) {
+            buf_printf(out, "%s{member_id=\"%" PRIx64 "\"} +Inf\n", name,
+                       list->members[i]->id);
         }
     }
 }

@@ -80,6 +80,8 @@ reads_while_cut_off() { # [FLAG...]
     run ! ctl_on 2 get app/a --consistency s
     run ! ctl_on 2 --user app:pw get app/a --command-timeout 1s
     wait_for 30 has_lines 1 '^etcd_server_has_leader 0' curl -s "$(node_url 2)/metrics"
+    run ! ctl_on 2 --user root:secret member add x --learner --peer-urls http://127.0.0.1:1
+    has "$output" 'may have outdated users'
     node_kill 2
     standby_start 2 "$@"
     wait_for 30 logs_in_and_reads 2
@@ -109,6 +111,18 @@ reads_while_cut_off() { # [FLAG...]
         is 1 "$(curl -s -H "Authorization: $token" "$(node_url 1)/kv/app/a")"
     }
     wait_for 10 accepts_token
+}
+
+@test "a standby that requires authentication does not enable it for the main site" {
+    sites_init 1 1
+    main_start
+    printf 'users:\n  root:\n    password: secret\n    roles: [root]\n' >"$DIR/users.yaml"
+    standby_start 2 --auth-file "$DIR/users.yaml"
+    wait_for 60 grep -q 'until authentication is enabled at the main site' "$DIR/2.log"
+    ctl_on 1 put app/a 1
+    run ! ctl_on 2 get app/a --command-timeout 1s
+    enable_users
+    wait_for 30 logs_in_and_reads 2
 }
 
 @test "the backup job runs against a standby" {
