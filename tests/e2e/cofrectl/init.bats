@@ -84,3 +84,31 @@ init() {
     for step in trust sign finish; do init --rotate-ca "$step"; done
     is 5 "$(sort -u c.example/trust.log | wc -l)"
 }
+
+@test "standbys list their own site and the main one, and the sites can swap roles" {
+    local before words main=192.0.2.1,2001:db8::2,c.example
+    sites_of() { grep -E '^COFRE_(HOSTS|STANDBY_OF)=' "$1/cofre.env" | cut -d= -f2 | xargs; }
+    run -128 init --standby "$main"
+    init --standby s1
+    init --standby s2 S1
+    init
+    is "s1,s2 $main" "$(sites_of s2)"
+    is "$main" "$(sites_of c.example)"
+    is 5 "$(wc -l <operator/hosts)"
+    run -1 grep s1: operator/context.yaml
+    before=$(find . -type f -exec sha256sum {} +)
+    for words in c.example "$main,s1" "$main,s3"; do run -128 init --standby "$words"; done
+    run ! init --standby
+    run -128 init --dir new --standby s1
+    is "$before" "$(find . -type f -exec sha256sum {} +)"
+
+    init --standby "$main"
+    init --standby "$main"
+    is "$main s1,s2" "$(sites_of c.example)"
+    is s1,s2 "$(sites_of s2)"
+    is s1/cofre.env "$(grep -lx COMPOSE_PROFILES=backup -- */cofre.env)"
+    grep -F '"https://s1:2379,https://s2:2379"' operator/context.yaml
+    # The main site is permanently lost.
+    init --remove s1,s2
+    is "$main" "$(sites_of c.example)"
+}

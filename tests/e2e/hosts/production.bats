@@ -155,3 +155,37 @@ live_with() { # KIND
 @test "the life of a cluster with Docker Compose" {
     live_with compose
 }
+
+has_sites() { # VOTERS STANDBYS
+    local i
+    has_lines "$1" ', started.*false$' cofrectl member list && has_lines "$2" ', standby, ' cofrectl member list &&
+        cofrectl put "sites/$1" "$2" || return
+    for i in 1 2 3 4 5; do is "$2" "$(as_root "$i" get "sites/$1" --print-value-only)" || return; done
+}
+
+# The page's sites have swapped roles. Only a standby with the most recent data is accepted.
+take_over() {
+    local i
+    for i in 1 2 3; do
+        ! page "Take over at the standby site" "3,\$d; s/$NET.1 .*/$NET.4 $NET.5/; s/198.51.100.1/$NET.$i/" || return 0
+    done
+    return 1
+}
+
+@test "a standby site is added, and takes over in both ways" {
+    production_begin systemd
+    production_start
+    page "Add a standby site" "s/198.51.100.1 .*/$NET.4 $NET.5/; /endpoint health/d"
+    wait_for 60 has_sites 3 2
+    page "Move to the standby site"
+    wait_for 60 has_sites 2 3
+    cp acknowledged expected
+    wait_for 30 check_host 4
+    wait_for 60 is_backed_up "$(tail -n 1 acknowledged)"
+    inside 4 /etc/cofre/manage stop
+    inside 5 /etc/cofre/manage stop
+    wait_for 30 take_over
+    wait_for 60 has_lines 3 ', started.*false$' cofrectl member list
+    page "Take over at the standby site" 1,2d
+    wait_for 60 has_sites 3 2
+}

@@ -26,6 +26,11 @@ struct init_hosts {
     size_t count;
 };
 
+/* operator/hosts lists both sites, and operator/standbys the second one. */
+struct init_sites {
+    struct init_hosts all, main, standbys;
+};
+
 /* ---- the hosts ---- */
 
 static size_t init_find_host(const struct init_hosts *h, const char *host)
@@ -35,6 +40,11 @@ static size_t init_find_host(const struct init_hosts *h, const char *host)
         i++;
     }
     return i;
+}
+
+static bool init_has_host(const struct init_hosts *h, const char *host)
+{
+    return init_find_host(h, host) < h->count;
 }
 
 /* A host also names a directory, and appears in files that a shell reads. */
@@ -61,7 +71,7 @@ static void init_add_hosts(struct arena *a, struct init_hosts *h,
 {
     char *rest = arena_strdup(a, text);
     for (const char *host; (host = strsep(&rest, ", \n[]"));) {
-        if (!*host || init_find_host(h, host) < h->count) {
+        if (!*host || init_has_host(h, host)) {
             continue;
         }
         if (!init_is_host(host)) {
@@ -112,6 +122,70 @@ static void init_subtract_hosts(const struct init *c, struct init_hosts *h,
         h->count--;
         memmove(h->list + at, h->list + at + 1,
                 (h->count - at) * sizeof *h->list);
+    }
+}
+
+/* ---- the sites ---- */
+
+/* If no host is left at the main site, the standbys have taken over. */
+static void init_divide_hosts(struct init_sites *s, struct init_hosts standbys)
+{
+    s->main.count = s->standbys.count = 0;
+    for (size_t i = 0; i < s->all.count; i++) {
+        struct init_hosts *site =
+            init_has_host(&standbys, s->all.list[i]) ? &s->standbys : &s->main;
+        site->list[site->count++] = s->all.list[i];
+    }
+    if (s->main.count == 0) {
+        s->main = s->standbys;
+        s->standbys.count = 0;
+    }
+}
+
+/* Adds standbys, or swaps the sites if `named` is the main site. */
+static void init_add_standbys(const struct init *c, struct init_sites *s,
+                              const struct init_hosts *named)
+{
+    size_t main_count = 0;
+    for (size_t i = 0; i < named->count; i++) {
+        main_count += init_has_host(&s->main, named->list[i]);
+    }
+    if (s->main.count == 0 || (main_count && s->standbys.count == 0)) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "standbys need a main site with other hosts; add those first, "
+                 "without --standby");
+    }
+    if (main_count &&
+        (main_count != s->main.count || main_count != named->count)) {
+        cli_exit(CLI_EXIT_BAD_ARGS,
+                 "to add standbys, list no host of the main site; to swap the "
+                 "sites, list exactly these: %s",
+                 init_join_hosts(c->arena, &s->main, " ", false));
+    }
+    struct init_hosts standbys = main_count ? *named : s->standbys;
+    for (size_t i = 0; i < named->count; i++) {
+        init_add_hosts(c->arena, &s->all, named->list[i]);
+        init_add_hosts(c->arena, &standbys, named->list[i]);
+    }
+    init_divide_hosts(s, standbys);
+}
+
+/* Applies the arguments of the command to the hosts in s->all. */
+static void init_arrange_sites(const struct init *c, struct init_sites *s,
+                               int argc, char **argv)
+{
+    struct init_hosts standbys = {0}, named = {0};
+    bool is_standby = pflag_bool(&c->x->flags, "standby");
+    for (int i = 0; i < argc; i++) {
+        init_add_hosts(c->arena, is_standby ? &named : &s->all, argv[i]);
+    }
+    if (is_standby && named.count == 0) {
+        cli_refuse_usage(c->x, "--standby needs at least one host");
+    }
+    init_add_hosts(c->arena, &standbys, init_read_text(c, "standbys"));
+    init_divide_hosts(s, standbys);
+    if (is_standby) {
+        init_add_standbys(c, s, &named);
     }
 }
 
@@ -225,10 +299,16 @@ static const char *init_read_settings(const struct init *c)
 /* One job writes to a shared destination. Without one, each host keeps its own
  * backups. */
 static void init_write_settings(const struct init *c,
-                                const struct init_hosts *h, size_t i)
+                                const struct init_sites *s, const char *host)
 {
     const char *shared = init_read_text(c, "backup-to");
-    init_printf(c, h->list[i], "cofre.env",
+    const char *hosts = init_join_hosts(c->arena, &s->main, ",", false);
+    if (init_has_host(&s->standbys, host)) {
+        hosts = arena_printf(
+            c->arena, "%s\nCOFRE_STANDBY_OF=%s",
+            init_join_hosts(c->arena, &s->standbys, ",", false), hosts);
+    }
+    init_printf(c, host, "cofre.env",
                 "%s"
                 "HostIP=%s\n"
                 "COFRE_HOSTS=%s\n"
@@ -236,9 +316,8 @@ static void init_write_settings(const struct init *c,
                 "BACKUP_TO='%s'\n"
                 "BACKUP_VOLUME='%s'\n"
                 "\n%s\n",
-                production_cofre_env, h->list[i],
-                init_join_hosts(c->arena, h, ",", false),
-                i == 0 || !*shared ? "backup" : "",
+                production_cofre_env, host, hosts,
+                init_find_host(&s->main, host) == 0 || !*shared ? "backup" : "",
                 *shared ? shared : LOCAL_BACKUPS,
                 *shared == '/' ? shared : LOCAL_BACKUPS, init_read_settings(c));
 }
@@ -263,12 +342,17 @@ static void init_write_host(const struct init *c, const char *host,
 
 /* ---- the command ---- */
 
-static void init_print_summary(const struct init *c, const struct init_hosts *h,
+static void init_print_summary(const struct init *c, const struct init_sites *s,
                                bool is_new)
 {
+    const struct init_hosts *h = &s->main;
     const char *backups = init_read_text(c, "backup-to");
     printf("%s %s, for %s.\n", is_new ? "Created a new cluster in" : "Updated",
            c->root, init_join_hosts(c->arena, h, ", ", false));
+    if (s->standbys.count) {
+        printf("Standbys: %s.\n",
+               init_join_hosts(c->arena, &s->standbys, ", ", false));
+    }
     if (*backups) {
         printf("%s writes backups to %s.\n", h->list[0], backups);
     } else {
@@ -286,7 +370,8 @@ static void init_print_summary(const struct init *c, const struct init_hosts *h,
 static void init_run(struct cli *x, int argc, char **argv)
 {
     struct init c = {x, &x->flags.arena, pflag_text(&x->flags, "dir")};
-    struct init_hosts hosts = {0}, removed = {0};
+    struct init_sites sites = {0};
+    struct init_hosts *hosts = &sites.all, removed = {0};
     struct buf users = BUF_INIT(SIZE_MAX);
     const char *backups = pflag_text(&x->flags, "backup");
     char root[PATH_MAX];
@@ -301,14 +386,12 @@ static void init_run(struct cli *x, int argc, char **argv)
                  "--backup must be s3://BUCKET/PREFIX or an absolute path, "
                  "without quotes or backslashes");
     }
-    init_add_hosts(c.arena, &hosts, init_read_text(&c, "hosts"));
-    bool is_new = hosts.count == 0;
+    init_add_hosts(c.arena, hosts, init_read_text(&c, "hosts"));
+    bool is_new = hosts->count == 0;
     init_add_hosts(c.arena, &removed, pflag_text(&x->flags, "remove"));
-    init_subtract_hosts(&c, &hosts, &removed);
-    for (int i = 0; i < argc; i++) {
-        init_add_hosts(c.arena, &hosts, argv[i]);
-    }
-    if (hosts.count == 0) {
+    init_subtract_hosts(&c, hosts, &removed);
+    init_arrange_sites(&c, &sites, argc, argv);
+    if (hosts->count == 0) {
         cli_refuse_usage(x, "the cluster in %s needs at least one host",
                          c.root);
     }
@@ -329,20 +412,24 @@ static void init_run(struct cli *x, int argc, char **argv)
     }
     /* This may revoke certificates, so it precedes the copies of the list. */
     init_issue(&c, INIT_OPERATOR);
-    for (size_t i = 0; i < hosts.count; i++) {
+    for (size_t i = 0; i < hosts->count; i++) {
         init_make_directory(
-            arena_printf(c.arena, "%s/%s", root, hosts.list[i]));
-        init_issue(&c, hosts.list[i]);
+            arena_printf(c.arena, "%s/%s", root, hosts->list[i]));
+        init_issue(&c, hosts->list[i]);
     }
     init_log_trust(&c);
-    for (size_t i = 0; i < hosts.count; i++) {
-        init_write_host(&c, hosts.list[i], buf_slice(&users));
-        init_write_settings(&c, &hosts, i);
+    for (size_t i = 0; i < hosts->count; i++) {
+        init_write_host(&c, hosts->list[i], buf_slice(&users));
+        init_write_settings(&c, &sites, hosts->list[i]);
     }
+    /* This is written first, so that a new standby is never taken for a voter.
+     */
+    init_printf(&c, INIT_OPERATOR, "standbys", "%s\n",
+                init_join_hosts(c.arena, &sites.standbys, "\n", false));
     init_printf(&c, INIT_OPERATOR, "hosts", "%s\n",
-                init_join_hosts(c.arena, &hosts, "\n", false));
-    init_write_context(&c, &hosts);
-    init_print_summary(&c, &hosts, is_new);
+                init_join_hosts(c.arena, hosts, "\n", false));
+    init_write_context(&c, &sites.main);
+    init_print_summary(&c, &sites, is_new);
     pki_free(c.ca);
     buf_release(&users);
 }
@@ -370,6 +457,9 @@ const struct cli_command cli_init = {
              "revoked"},
             {"rotate-ca", PFLAG_STRING, "",
              "step in replacing the CA: trust, then sign, then finish"},
+            {"standby", PFLAG_BOOL, "false",
+             "add the hosts as standbys at a second site; with the hosts of "
+             "the main site, swap the sites' roles"},
             {NULL}},
     .parent = &cli_root,
     .run = init_run,
