@@ -20,6 +20,9 @@ setup_file() {
 }
 
 teardown_file() {
+    # The copy shares a host, which must be empty when its own node has stopped.
+    [ ! -e "$DIR/drill.pid" ] || { node_signal drill KILL || true; }
+    rm -f "$DIR/drill.pid"
     kit_end
 }
 
@@ -42,7 +45,7 @@ systemctl() { # VERB ...
 block() { # HOST HEADING NUMBER
     sed -n "/^## $2/,/^## /p" "$GUIDE" | sed 's/^    //; t; s/.*//' | awk -v RS= "NR == $3" |
         sed "s/=198\.51\.100\..* >>/=$SECOND >>/; s/--wait 10m/--wait 2m/; s/ ID\$/ ${ID:-}/
-            s,/etc/default/cofre,$DIR/$1.env,; s,/var/lib/cofre,$DIR/$1," | grep .
+            s,/etc/default/cofre,$DIR/$1.env,; s,/var/lib/cofre,$DIR/$1,; s/ *#.*//" | grep .
 }
 
 follow() { # HOST HEADING NUMBER
@@ -92,7 +95,7 @@ add_standbys() {
 rehearse() {
     local before
     before=$(on 1 member list)
-    cd "$DIR"
+    cd "$DIR" || return
     HOST=4
     eval "$(block 4 Rehearse 1 | head -n 1)"
     # Without the final &, the process ID of the copy is known.
@@ -120,13 +123,16 @@ remove() { # ID
 }
 
 move() {
-    local i
+    local i id
     for i in 1 2 3; do
         follow "$i" Move 1
         wait_for 30 on "$i" endpoint health
     done
     for i in 4 5 6; do wait_for 30 promote "$i"; done
-    for i in 1 2 3; do wait_for 60 remove "$(id_of_host "$i")"; done
+    for i in 1 2 3; do
+        id=$(id_of_host "$i")
+        wait_for 60 remove "$id"
+    done
     sed -i /^COFRE_STANDBY_OF/d "$DIR"/[456].env
     check_sites 4 sssvvv moved
 }
