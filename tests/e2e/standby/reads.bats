@@ -116,8 +116,8 @@ reads_while_cut_off() { # [FLAG...]
 @test "a standby that requires authentication does not enable it for the main site" {
     sites_init 1 1
     main_start
-    printf 'users:\n  root:\n    password: secret\n    roles: [root]\n' >"$DIR/users.yaml"
-    standby_start 2 --auth-file "$DIR/users.yaml"
+    echo 'users: {root: {password-env: PASSWORD}}' >"$DIR/users.yaml"
+    PASSWORD=secret standby_start 2 --auth-file "$DIR/users.yaml"
     wait_for 60 grep -q 'until authentication is enabled at the main site' "$DIR/2.log"
     ctl_on 1 put app/a 1
     run ! ctl_on 2 get app/a --command-timeout 1s
@@ -137,7 +137,7 @@ reads_while_cut_off() { # [FLAG...]
 }
 
 exceeds() { # LIMIT COMMAND...
-    awk -v limit="$1" -v value="$("${@:2}")" 'BEGIN { print value; exit !(value != "" && value > limit) }'
+    awk -v limit="$1" -v value="$("${@:2}")" 'BEGIN { print value; exit !(value ~ /^[0-9]/ && value > limit) }'
 }
 
 @test "both sites report the lag in revisions and seconds" {
@@ -163,4 +163,8 @@ exceeds() { # LIMIT COMMAND...
     node_stop 2
     standby_start 2
     wait_for 30 exceeds 4 lag_on 2 seconds "$id"
+    node_stop 2
+    site_start 1
+    wait_for 30 node_healthy 1
+    is +Inf "$(lag_on 1 seconds "$id")"
 }
