@@ -13,7 +13,7 @@ struct waiting_call {
     struct grpc_call *call;
 };
 
-static bool proxy_admission_is_for(const struct grpc_call *call)
+bool proxy_admission_is_for(const struct grpc_call *call)
 {
     static const char keys[] = RPC_OF_KV;
     return strncmp(grpc_call_method(call)->path, keys, sizeof keys - 1) == 0;

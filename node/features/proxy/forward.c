@@ -155,6 +155,7 @@ void proxy_forward_start(struct proxy_forward *f, struct slice message)
         .deadline_ns = grpc_call_deadline_ns(f->call),
         .waits_for_member = m->route->waits_for_member,
         .is_idempotent = m->route->is_idempotent,
+        .is_brief = proxy_admission_is_for(f->call),
         .is_stream = m->route->kind != GRPC_UNARY,
     };
     f->up = upstream_start(f->proxy->upstream, &request, &handler, f);

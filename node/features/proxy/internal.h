@@ -139,6 +139,8 @@ void proxy_admission_open(struct proxy *p);
 void proxy_admission_close(struct proxy *p);
 /* For grpc_server_config.intercept. */
 bool proxy_admission_intercept(void *ctx, struct grpc_call *call);
+/* Whether the call is one for keys, which may have to wait for memory. */
+bool proxy_admission_is_for(const struct grpc_call *call);
 /* Call at the end of each call. */
 void proxy_admission_release(struct proxy *p, struct grpc_call *call);
 

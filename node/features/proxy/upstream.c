@@ -27,8 +27,8 @@ struct upstream_endpoint {
     char name[ENDPOINT_NAME_MAX]; /* for the log */
     struct grpc_channel *channel;
     uint64_t down_until_ms;
-    uint32_t refs; /* calls and streams that use it */
-    uint32_t call_count;
+    uint32_t refs;       /* calls and streams that use it */
+    uint32_t call_count; /* those with upstream_request.is_brief */
     bool is_listed;
     struct list in_left;
 };
@@ -320,7 +320,7 @@ void upstream_note(struct upstream_endpoint *e, enum grpc_end end,
 static void leave_endpoint(struct upstream_call *c)
 {
     if (c->endpoint) {
-        c->endpoint->call_count--;
+        c->endpoint->call_count -= c->request.is_brief;
     }
     upstream_unref(c->endpoint);
     c->endpoint = NULL;
@@ -420,7 +420,7 @@ static void attempt_call(void *ctx)
         return;
     }
     c->endpoint = upstream_pick(c->upstream);
-    c->endpoint->call_count++;
+    c->endpoint->call_count += c->request.is_brief;
     struct grpc_channel *ch = c->endpoint->channel;
     if (c->request.is_stream) {
         grpc_channel_free(c->own);

@@ -57,6 +57,7 @@ struct upstream_request {
     /* Wait while no member can be reached, instead of failing. */
     bool waits_for_member;
     bool is_idempotent; /* may be sent again after the connection was lost */
+    bool is_brief;      /* unlike a Lock, it waits for no other client */
     bool is_stream;     /* many responses, only as fast as the client reads */
 };
 

@@ -75,6 +75,7 @@ static void start(struct caller *c, const char *path, bool is_stream)
     struct upstream_request ask = {.path = path,
                                    .metadata = no_metadata,
                                    .message = slice_of("", 0),
+                                   .is_brief = !strcmp(path, "/t.T/Echo"),
                                    .is_stream = is_stream};
     *c = (struct caller){0};
     c->call = upstream_start(upstream, &ask, &handler, c);
@@ -125,6 +126,23 @@ static void test_silent_member_gets_few_calls(void **state)
     }
     held = NULL;
     assert_in_range(unanswered, 1, 4);
+}
+
+static void test_waiting_calls_do_not_divert_others(void **state)
+{
+    struct caller c[10];
+    const struct endpoint both[] = {servers[0].endpoint, servers[1].endpoint};
+    for (int i = 0; i < 10; i++) {
+        held = NULL;
+        start(&c[i], "/t.T/Hold", false);
+        WAIT_FOR(held);
+    }
+    upstream_set(upstream, both, 2);
+    assert_int_not_equal(echo(), echo());
+    for (int i = 0; i < 10; i++) {
+        upstream_cancel(c[i].call);
+    }
+    held = NULL;
 }
 
 static void test_call_under_way_stays(void **state)
@@ -257,6 +275,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_silent_member_gets_few_calls),
+        TEST(test_waiting_calls_do_not_divert_others),
         TEST(test_call_under_way_stays),
         TEST(test_same_endpoint_keeps_its_connection),
         TEST(test_changed_by_an_answer),
