@@ -90,11 +90,17 @@ static void form_read_former(struct form *f)
     if (f->expected.count == 1) {
         return;
     }
+    uint32_t expected_count = 0, other_count = 0;
     for (uint32_t i = 0; i < f->former.count; i++) {
         const struct member *m = &f->former.list[i];
-        s->has_moved_away |= m->name[0] && !form_expects_name(f, m->name) &&
-                             !formation_find_host(&f->expected, m);
+        bool is_expected = form_expects_name(f, m->name) ||
+                           formation_find_host(&f->expected, m);
+        expected_count += is_expected;
+        other_count += !is_expected && m->name[0];
     }
+    /* A list with new hosts reuses this one for another cluster. */
+    s->has_moved_away = other_count && (s->has_seen_standby ||
+                                        expected_count >= f->expected.count);
     members_release(&f->former);
 }
 

@@ -179,6 +179,20 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     wait_for 30 grep -q 'its cluster has continued on other hosts' "$DIR/1.log"
 }
 
+@test "a removed host can bootstrap another cluster with new hosts" {
+    local i
+    sites_init 3 2
+    main_start
+    wait_for 30 ctl_on 1 member remove "$(member_id 3)"
+    wait_for 30 node_dead 3
+    node_kill 1
+    node_kill 2
+    for i in 3 4 5; do
+        site_start "$i" --initial-cluster "m3=$(peer_url 3),m4=$(peer_url 4),m5=$(peer_url 5)"
+    done
+    wait_for 60 ctl_on 3 put a 1
+}
+
 @test "a single host of the old site does not rejoin as a voter" {
     sites_init 1 1
     sites_start

@@ -352,8 +352,7 @@ static void recover_check(const struct recover_survey *s,
         cli_exit(CLI_EXIT_ERROR,
                  "%s has more recent data; run this command on that node",
                  best->name);
-    }
-    if (self->is_standby) {
+    } else if (self->is_standby) {
         recover_check_standby(s, self);
     }
     printf("%zu of %zu voting members are responding. Quorum is lost, so the "
