@@ -175,6 +175,7 @@ struct raft {
     /* The leader that has sent MSG_TIMEOUT_NOW, and the term that it led. */
     uint64_t predecessor;
     uint64_t predecessor_term;
+    bool is_record_forbidden;
     uint64_t renewed_term; /* the last term that raft_election_renew() began */
     /* Until this index is applied, the leader accepts no conf change. */
     uint64_t pending_conf_index;

@@ -375,6 +375,8 @@ void raft_set_election_ticks(struct raft *r, uint32_t election_ticks,
  * first. */
 void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
                             uint32_t probe_ticks, uint32_t answer_ticks);
+/* While this is set, a leader does not begin to commit with the witness. */
+void raft_forbid_record(struct raft *r, bool is_forbidden);
 /* A follower acts as if election_ticks had passed since the leader's last
  * message, until the next one arrives. */
 void raft_suspect_leader(struct raft *r);
@@ -426,6 +428,8 @@ int raft_propose(struct raft *r, enum raft_entry_type type, struct bytes *data,
 /* True when this member leads and has not yet applied the previous conf change,
  * or the first entry of its term. */
 bool raft_conf_change_pending(const struct raft *r);
+/* The newest conf change in the log; NULL: all have been applied. */
+const struct raft_entry *raft_unapplied_change(const struct raft *r);
 
 /*
  * Requests a read index (6.4). The result is a raft_read_state with the same

@@ -48,6 +48,14 @@ bool raft_conf_change_pending(const struct raft *r)
            !HAS_BUG(CONF_TWO);
 }
 
+const struct raft_entry *raft_unapplied_change(const struct raft *r)
+{
+    uint64_t index = r->log.last_conf_index;
+    return index > r->log.applied && index > r->log.base_index
+               ? raft_log_at(&r->log, index)
+               : NULL;
+}
+
 /* Only one configuration change may be pending (4.1). Another one is replaced
  * by an empty entry, as in etcd. */
 static void admit_conf_change(struct raft *r, struct raft_entry *e)

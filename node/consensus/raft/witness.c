@@ -285,7 +285,7 @@ static void witness_lead(struct raft *r)
     if (w->has_record) {
         witness_probe(r);
     } else if (!w->is_waiting && active + 1 == need && w->pause_ticks == 0 &&
-               witness_may_record(r)) {
+               !r->is_record_forbidden && witness_may_record(r)) {
         witness_request(r, RAFT_WITNESS_RECORD);
     }
 }
@@ -296,6 +296,11 @@ void raft_set_witness_ticks(struct raft *r, uint32_t stall_ticks,
     r->stall_ticks = stall_ticks;
     r->probe_ticks = probe_ticks;
     r->answer_ticks = answer_ticks;
+}
+
+void raft_forbid_record(struct raft *r, bool is_forbidden)
+{
+    r->is_record_forbidden = is_forbidden;
 }
 
 void raft_witness_tick(struct raft *r)

@@ -113,3 +113,19 @@ bool replica_removes_witness(const struct replica *r)
     }
     return removes;
 }
+
+/* A new leader can inherit its own removal. If it committed that with the
+ * witness, the witness would vote for no member that is left. */
+bool replica_awaits_own_removal(const struct replica *r)
+{
+    const struct raft_entry *e = raft_unapplied_change(r->raft);
+    struct member_change c;
+    if (e == NULL || e->type != RAFT_ENTRY_CONF_CHANGE || e->data == NULL ||
+        member_change_decode(bytes_slice(e->data), &c) != 0) {
+        return false;
+    }
+    bool is_own =
+        c.type == RAFT_CONF_REMOVE_NODE && c.member.id == r->config.raft.id;
+    member_release(&c.member);
+    return is_own;
+}

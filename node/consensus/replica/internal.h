@@ -108,6 +108,7 @@ void replica_window_advance(struct replica *r,
 /* change_gate.c */
 /* Whether this leader cannot accept the conf change `data` yet. */
 bool replica_change_waits(struct replica *r, const struct bytes *data);
+bool replica_awaits_own_removal(const struct replica *r);
 
 /* held.c */
 /* Passes another member's MSG_PROP to Raft, now or when it can be accepted.

@@ -177,6 +177,8 @@ void replica_tick(struct replica *r, uint64_t now_ms)
     r->witness_wait_ticks =
         r->waits_for_witness ? r->witness_wait_ticks + 1 : 0;
     r->waits_for_witness = false;
+    raft_forbid_record(r->raft, raft_conf(r->raft)->witness &&
+                                    replica_awaits_own_removal(r));
     raft_tick(r->raft);
     replica_window_tick(r);
     replica_proposals_retry(r);
