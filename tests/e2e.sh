@@ -82,7 +82,7 @@ export DPKG_DEB_COMPRESSOR_LEVEL=0
 # The longest files start first, so that the groups end at about the same time.
 LONGEST=(checkout/{systems,release} hosts/hostip_{guides,clients} compatibility/{mixed,upgrade,upgrade_history}
     containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
-    cofrectl/compare
+    cofrectl/compare standby/{members,guide}
     console/{pages,status} hosts/{operations,production} witness/faults chart/{values,pods} takeover/basic
     containers/{compose_tls,compose,image} backup/restore gateway/json)
 

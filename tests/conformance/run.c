@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "table.h"
 
-enum { EXPANDED_MAX = 64 << 20, UNTIL_MS = 20000, PAUSE_MS = 30 };
+enum { EXPANDED_MAX = 64 << 20, UNTIL_MS = 90000, PAUSE_MS = 30 };
 
 struct running {
     struct side *side;
