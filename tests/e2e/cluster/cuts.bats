@@ -192,18 +192,21 @@ renew_all() { # member
 # A lease that expires at the old leader while this one loses its leadership must not be
 # revoked by the next leader, which has renewed it.
 @test "a lease that is kept at the next leader is not ended by the last" {
-    local lead other id
+    local lead other id timer
     lead=$(leader_by 1)
     other=$((lead % 3 + 1))
     for _ in $(seq 20); do
         ask "$lead" lease grant 10 | cut -d' ' -f2 >>"$DIR/leases"
     done
-    # They expire one after the other, from one second after the disconnection on.
+    # They expire one after the other, from one second after the disconnection on, however long
+    # the renewals take.
+    sleep 9 &
+    timer=$!
     while read -r id; do
         ask "$lead" lease keep-alive --once "$id" >/dev/null
         sleep 0.06
     done <"$DIR/leases"
-    sleep 7.6
+    wait "$timer"
     for i in 1 2 3; do
         [ "$i" = "$lead" ] || { cut_way "$i" "$lead" && cut_way "$lead" "$i"; }
     done
