@@ -72,17 +72,24 @@ struct held_call {
 
 /* A client must learn in time to log in again, or to try another member. That
  * helps if its token is from beyond the log, as after a restore, or if this
- * member's disk hangs. */
+ * member's disk hangs. The log may also be short because the leader waits for
+ * this member's syncs before it sends more. */
 static uint64_t api_hold_limit_ms(struct api *a, const struct grpc_call *call)
 {
     struct replica *r = a->config.replica;
     uint64_t timeout_ms = a->config.request_timeout_ms;
+    uint64_t sync_ms = replica_sync_ms(r);
     struct slice letters;
-    bool is_futile = auth_is_on(apply_auth(a->config.apply)) &&
-                     (auth_token_split(api_token(call), &letters) >
-                          replica_status(r)->last_index ||
-                      replica_sync_ms(r) > timeout_ms / 2);
-    return is_futile ? API_APPLIED_WAIT_MS : timeout_ms;
+    if (!auth_is_on(apply_auth(a->config.apply))) {
+        return timeout_ms;
+    }
+    if (sync_ms > timeout_ms / 2) {
+        return API_APPLIED_WAIT_MS;
+    }
+    uint64_t index = auth_token_split(api_token(call), &letters);
+    return index > replica_status(r)->last_index
+               ? MIN(API_APPLIED_WAIT_MS + 2 * sync_ms, timeout_ms / 2)
+               : timeout_ms;
 }
 
 /* Resumes a call that was held for its token, for authentication to be enabled
