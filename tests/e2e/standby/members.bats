@@ -162,7 +162,7 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     for i in 1 2 3; do wait_for 60 is_standby "$i"; done
     has_value 1 after 1
     has_value 1 late ''
-    wait_for 60 reports 4 "revisions 3 to $LAST"
+    wait_for 60 reports 4 'writes_set_aside: the previous data of m1 contains'
     wait_for 30 reports 4 '3 voters, 3 healthy'
 }
 
