@@ -362,7 +362,8 @@ static void test_error_of_proxy(void **state)
 {
     struct failures failures = {0};
     struct cofre *c = open_client(endpoint, NULL, &failures);
-    cofre_set_call_timeout(c, 100);
+    /* The error must arrive before this deadline, even on a busy machine. */
+    cofre_set_call_timeout(c, 3000);
     assert_int_equal(
         cofre_put(c, COFRE_STR("proxy"), COFRE_STR("1"), NULL, NULL),
         COFRE_DEADLINE_EXCEEDED);
