@@ -24,6 +24,8 @@ report() { # NAME FILE...
 
 find "$build/cover" -name '*.gcda' -delete
 "$build/life.cover" --from 40000000 --runs 500 --jobs "$jobs"
+# The seeds with applications have no faults that lose data.
+"$build/life.cover" --from 30000001 --runs 120 --jobs "$jobs"
 status=0
 mapfile -t api < <(find node/api -name '*.c' ! -path '*/admin/*' | sort)
 report "node/api without its HTTP server" "${api[@]}" || status=1
