@@ -82,6 +82,13 @@ static bool peer_is_removed(void *ctx, uint64_t id)
     return node_is_removal_durable(ctx, id);
 }
 
+static bool peer_is_standby(void *ctx, uint64_t id)
+{
+    const struct node *n = ctx;
+    const struct member *m = members_find(&n->members, id);
+    return m && m->is_standby;
+}
+
 void node_peers_start(struct node *n)
 {
     struct peer_config pc = {
@@ -101,6 +108,7 @@ void node_peers_start(struct node *n)
                       .snapshot_sent = peer_snapshot_sent,
                       .removed = node_removal_reported,
                       .is_removed = peer_is_removed,
+                      .is_standby = peer_is_standby,
                       .other_cluster = peer_other_cluster,
                       .history = node_history_text,
                       .compare_history = node_history_compare,

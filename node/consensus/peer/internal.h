@@ -16,6 +16,9 @@
 
 enum {
     PEER_TICK_MS = 100,
+    /* Without it, a standby would cost the leader as many system calls as a
+     * voter. Its reads and watches are delayed by at most this much. */
+    PEER_BATCH_MS = 10,
     PEER_STREAM_BYTES_MAX = 64 << 20, /* queued in one stream */
     PEER_POSTS_MAX = 4,               /* concurrent POST /raft to one peer */
     PEER_POST_QUEUE_MAX = 64,
@@ -70,6 +73,7 @@ struct peer_outstream {
     struct peer_queued *ring; /* messages to send, from `first` on */
     uint32_t first, count, capacity;
     size_t bytes;         /* sum of the sizes in `ring` */
+    struct timer *batch;  /* ends the wait of a standby's entries */
     bool wants_heartbeat; /* a link heartbeat is due */
     bool is_ending;       /* the last chunk must still be sent */
     uint64_t heartbeat_due_ms;

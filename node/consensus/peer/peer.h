@@ -64,6 +64,9 @@ struct peer_callbacks {
     /* A peer responded with 412: it belongs to another cluster. */
     void (*other_cluster)(void *ctx, uint64_t id);
     bool (*is_removed)(void *ctx, uint64_t id);
+    /* Whether entries may wait a moment for others, because no write waits for
+     * this peer. NULL: they never do. */
+    bool (*is_standby)(void *ctx, uint64_t id);
     /* The value of PEER_HISTORY_FIELD, borrowed. NULL: no field is sent, and
      * none is compared. */
     const char *(*history)(void *ctx);

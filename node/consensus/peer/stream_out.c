@@ -18,6 +18,12 @@ static struct peers *peers_of(const struct peer_outstream *s)
     return s->peer->peers;
 }
 
+static void peer_stream_out_end_batch(void *ctx)
+{
+    struct peer_outstream *s = ctx;
+    conn_want_flush(s->conn);
+}
+
 void peer_outstream_attach(struct peer *p, enum peer_kind kind,
                            struct peer_server *server, struct conn *conn)
 {
@@ -29,6 +35,7 @@ void peer_outstream_attach(struct peer *p, enum peer_kind kind,
     s->server = server;
     s->conn = conn;
     s->writer.kind = kind;
+    s->batch = timer_new(p->peers->loop, peer_stream_out_end_batch, s);
     s->progress_ms = loop_now_ms(p->peers->loop);
     s->heartbeat_due_ms = s->progress_ms + PEER_HEARTBEAT_MS;
     p->out[kind] = s;
@@ -53,6 +60,13 @@ static void peer_stream_out_grow(struct peer_outstream *s)
     s->capacity = capacity;
 }
 
+static bool peer_stream_out_batches(const struct peer_outstream *s)
+{
+    const struct peer_callbacks *c = &peers_of(s)->config.callbacks;
+    return s->writer.kind == PEER_MSGAPP && s->bytes < NET_FLUSH_BYTES &&
+           c->is_standby && c->is_standby(c->ctx, s->peer->id);
+}
+
 bool peer_outstream_send(struct peer_outstream *s, struct raft_message *m)
 {
     /* The ring may have twice as many slots as messages. */
@@ -66,7 +80,11 @@ bool peer_outstream_send(struct peer_outstream *s, struct raft_message *m)
     uint32_t at = (s->first + s->count++) % s->capacity;
     s->ring[at] = (struct peer_queued){*m, size};
     s->bytes += size;
-    conn_want_flush(s->conn);
+    if (!peer_stream_out_batches(s)) {
+        conn_want_flush(s->conn);
+    } else if (s->count == 1) {
+        timer_start(s->batch, PEER_BATCH_MS, 0);
+    }
     return true;
 }
 
@@ -200,6 +218,7 @@ void peer_outstream_free(struct peer_outstream *s, int err)
         peer_deactivate(p, err ? err_text(err) : "unexpected EOF");
     }
     drop_queue(s);
+    timer_free(s->batch);
     free(s->ring);
     free(s);
 }

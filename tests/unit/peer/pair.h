@@ -31,6 +31,7 @@ struct side {
     uint32_t unreachable;
     uint32_t removed;
     uint64_t removed_id; /* the member for which is_removed() returns true */
+    uint64_t standby_id;
     uint32_t sent_ok, sent_failed, sources_closed;
     char *snapshot_path;
     uint64_t snapshot_bytes;
@@ -111,6 +112,11 @@ static inline void side_removed(void *ctx, const char *history)
     ((struct side *)ctx)->removed++;
 }
 
+static inline bool side_is_standby(void *ctx, uint64_t id)
+{
+    return id == ((struct side *)ctx)->standby_id;
+}
+
 static inline bool side_is_removed(void *ctx, uint64_t id)
 {
     return id == ((struct side *)ctx)->removed_id;
@@ -169,6 +175,7 @@ static inline void side_start(struct side *s)
                       .snapshot_sent = side_snapshot_sent,
                       .removed = side_removed,
                       .is_removed = side_is_removed,
+                      .is_standby = side_is_standby,
                       .members_json = side_members,
                       .version_json = side_version,
                       .request = side_request,

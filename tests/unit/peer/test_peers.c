@@ -171,6 +171,25 @@ static void test_volume(void **state)
     wanted_b = 0;
 }
 
+static void test_only_a_standbys_entries_wait_for_a_batch(void **state)
+{
+    pair_attach();
+    b.keeps = false;
+    b.on_message = check_next;
+    expected_index = next_index = 0;
+    struct peer_outstream *s = peers_find(a.peers, b.id)->out[PEER_MSGAPP];
+    for (int is_standby = 0; is_standby <= 1; is_standby++) {
+        a.standby_id = is_standby ? b.id : 0;
+        s->heartbeat_due_ms = UINT64_MAX; /* it would flush the stream */
+        send_batch(NULL);
+        came_within(never, 0);
+        assert_int_equal(s->count, is_standby ? BATCH : 0);
+        wanted_b += BATCH;
+        wait_for(all_came);
+    }
+    wanted_b = 0;
+}
+
 /* Big messages, many chunks and reads each. */
 static void test_big_messages(void **state)
 {
@@ -546,6 +565,7 @@ int main(void)
         pair_test(test_all_types_by_streams),
         pair_test(test_all_types_by_post),
         pair_test(test_volume),
+        pair_test(test_only_a_standbys_entries_wait_for_a_batch),
         pair_test(test_big_messages),
         pair_test(test_stream_queue_limit),
         pair_test(test_stream_bytes_limit),
