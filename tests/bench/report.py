@@ -218,11 +218,15 @@ def cloud(run: Run) -> list[Row]:
 
 
 def standby(run: Run) -> list[Row]:
-    lag = "cofre standby, largest lag:"
+    lags = [f"cofre standby, {phase} lag:" for phase in ("steady", "starting")]
     return [
-        ["Standby", "p50, ms", "p99, ms", "CPU, cores", "Largest lag, s", "Largest lag, revisions"],
+        ["Standby", "p50, ms", "p99, ms", "CPU, cores", "Largest lag", "The same, as the load starts"],
         ["none", *(run.one("cofre without a standby:", at) for at in (MEDIAN, TAIL, CORES)), "", ""],
-        ["one", *(run.one("cofre with a standby:", at) for at in (MEDIAN, TAIL, CORES)), run.one(lag), f"{run.number(lag, 1):,.0f}"],
+        [
+            "one",
+            *(run.one("cofre with a standby:", at) for at in (MEDIAN, TAIL, CORES)),
+            *(f"{run.one(lag)} s, {run.number(lag, 1):,.0f} revisions" for lag in lags),
+        ],
     ]
 
 

@@ -78,7 +78,7 @@ standby_run() { # with|without
     if [[ $1 == with ]]; then
         # The standby responds from its own state, without a request to the voters.
         standby_spawn "$second_site" curl -sN --rate 20/s 'http://127.0.0.1:2379/metrics?[1-1000000]' \
-            >>"$work/memory/metrics"
+            >"$work/memory/metrics.$round"
         sampler=$!
     fi
     DURATION=${SPAN:-10} production_measure "cofre $1 a standby" "${ports[*]}" 1000
@@ -91,7 +91,7 @@ standby_run() { # with|without
     rm -rf "${work:?}/cofre-$$-"* "$work/memory/data"
 }
 
-# Latencies are medians of the runs. The lag is the largest of all runs, including their warm-up.
+# Latencies are medians of the runs. The lag is the largest of all runs.
 standby() {
     # shellcheck disable=SC2034 # members() reads them
     local round label scheme=https peer_host=$MAIN_HOST peer_listen=$MAIN_HOST \
@@ -113,11 +113,16 @@ standby() {
             -v without="$(production_median 'cofre without a standby' $label)" \
             'BEGIN {printf "%-34s %+9.1f %%\n", label, 100 * (with / without - 1)}'
     done
-    awk '/^cofre_standby_lag_seconds/ {samples++; if ($2 > seconds) seconds = $2}
-        /^cofre_standby_lag_revisions/ && $2 > revisions {revisions = $2}
+    # The first three seconds of samples cover the step from no load, when TCP's window is still small.
+    awk '/^cofre_standby_lag_/ {
+            is_seconds = $1 ~ /seconds/
+            phase = (samples[FILENAME] += is_seconds) <= 60 ? "starting" : "steady"
+            if ($2 > most[phase, is_seconds]) most[phase, is_seconds] = $2
+            seen[phase]
+        }
         END {
-            printf "%-34s %9.3f s, %d revisions, in %d samples\n",
-                "cofre standby, largest lag:", seconds, revisions, samples
-            exit !samples
-        }' "$work/memory/metrics"
+            for (phase in seen)
+                printf "%-34s %9.3f s, %d revisions\n", "cofre standby, " phase " lag:", most[phase, 1], most[phase, 0]
+            exit !("steady" in seen)
+        }' "$work"/memory/metrics.*
 }
