@@ -60,7 +60,9 @@ bool api_queue_run_next(struct api *a, enum queue_kind need)
     uint64_t before = api_total_work(a);
     api_pass_spend(a, ADMIT_CALL_BYTES);
     w->run(w);
-    if (need == QUEUE_READ || need == QUEUE_PROPOSAL) {
+    /* On a narrow link, a whole turn of proposals would take seconds. */
+    if (need == QUEUE_READ ||
+        (need == QUEUE_PROPOSAL && replica_window_is_open(a->config.replica))) {
         fair_queue_charge(q, api_work_since(a, before));
     } else {
         fair_queue_end_turn(q);

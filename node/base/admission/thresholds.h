@@ -75,7 +75,8 @@ enum {
     /* ---- proposals on their way into the log ---- */
     /* An etcd leader drops proposals beyond its queue of 4,096. */
     ADMIT_WINDOW_ENTRIES = 3072,
-    /* Half of what the stream to the leader buffers. */
+    /* Half of what the stream to the leader buffers. On a narrow link, the
+       window shrinks to a light fraction of this. */
     ADMIT_WINDOW_BYTES = 32 << 20,
     /* A closed window still admits a proposal this often, because nothing
        reports that the earlier ones were lost. */

@@ -40,7 +40,8 @@ struct read_batch {
 struct replica_window {
     struct list proposals; /* in the order in which they entered */
     uint64_t count, bytes;
-    uint64_t entered_ms; /* when the last one entered */
+    uint64_t bytes_max, resized_ms;
+    uint64_t entered_ms, entered_bytes; /* of the last one that entered */
     /* An entry whose commit is being timed, and since when. */
     uint64_t timed_index, timed_ms;
 };
@@ -96,6 +97,7 @@ void replica_proposals_close(struct replica *r);
 void replica_proposals_snapshot_installed(struct replica *r);
 
 /* window.c */
+void replica_window_resize(struct replica *r);
 void replica_window_tick(struct replica *r);
 void replica_window_enter(struct replica *r, struct replica_proposal *p);
 /* Does nothing if the proposal is not in the window. */

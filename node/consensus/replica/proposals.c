@@ -86,10 +86,14 @@ void replica_propose(struct replica *r, struct replica_proposal *p)
     try_propose(r, p);
 }
 
+/* The timeout begins again. Under overload, every proposal would otherwise time
+ * out just after its admission, and make room in the window for the next. */
 void replica_propose_admit(struct replica *r, struct replica_proposal *p)
 {
+    list_remove(&p->link);
+    idmap_take(&r->by_id, p->id);
     p->is_deferred = false;
-    replica_window_enter(r, p);
+    replica_proposals_add(r, p);
     try_propose(r, p);
 }
 

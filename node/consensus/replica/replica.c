@@ -36,6 +36,7 @@ int replica_new(const struct replica_config *config,
     /* Responses to requests from before a restart must not match new ones. */
     r->next_request = config->raft.seed << 20;
     raft_get_status(r->raft, &r->status);
+    replica_window_resize(r);
     *ret_replica = r;
     return 0;
 }

@@ -288,9 +288,10 @@ void replica_installed(struct replica *r,
  * failed leader has lost is proposed again. */
 void replica_propose(struct replica *r, struct replica_proposal *p);
 /* Whether the pending proposals, other than deferred ones, leave room for one
- * more. Beyond this window, the queue to the leader or the leader's log could
- * overflow, and proposals would be lost without notice. */
+ * more. Beyond this window, it would wait behind a long backlog, or be lost
+ * without notice when a queue overflows. */
 bool replica_window_is_open(const struct replica *r);
+/* Proposes a deferred entry, with a new deadline. */
 void replica_propose_admit(struct replica *r, struct replica_proposal *p);
 /* Proposes an entry that only the current leader may propose, such as revoking
  * an expired lease: if it were queued for the next leader, it could revoke a

@@ -4,18 +4,53 @@
  * the leader's 128 MiB of uncommitted entries, or an etcd leader's queue of
  * 4,096.
  *
+ * Nothing can pass an entry that is in the log, so a backlog has to wait in the
+ * fair queue instead. The window therefore holds only about what was applied in
+ * the last quarter of a request timeout, its period. It doubles with each round
+ * that fills it, like TCP's.
+ *
  * Nothing reports that a proposal was lost, so a closed window still admits a
  * probe now and then. When an entry is applied, all earlier ones leave the
  * window too.
  */
 #include "base/admission/thresholds.h"
+#include "base/minmax.h"
 #include "internal.h"
 
+static uint64_t replica_window_period_ms(const struct replica *r)
+{
+    return r->config.request_timeout_ms / ADMIT_RESERVE_DIVISOR;
+}
+
+/* A probe also waits until the last proposal can have arrived, or large probes
+ * would fill a narrow link. */
 bool replica_window_is_open(const struct replica *r)
 {
     const struct replica_window *w = &r->window;
-    return (w->count < ADMIT_WINDOW_ENTRIES && w->bytes < ADMIT_WINDOW_BYTES) ||
-           r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS;
+    return (w->count < ADMIT_WINDOW_ENTRIES && w->bytes < w->bytes_max) ||
+           r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS +
+                            w->entered_bytes * replica_window_period_ms(r) /
+                                w->bytes_max;
+}
+
+/* With a slow disk, the rounds that a window needs to grow would take too long,
+ * so it stays large. */
+void replica_window_resize(struct replica *r)
+{
+    struct replica_window *w = &r->window;
+    const struct raft_conf_state *conf = raft_conf(r->raft);
+    uint64_t period_ms = replica_window_period_ms(r);
+    uint64_t least = ADMIT_WINDOW_BYTES / ADMIT_LIGHT_DIVISOR;
+    for (uint32_t i = 0; i < conf->voter_count; i++) {
+        const struct health_member *m =
+            health_member(r->health, conf->voters[i]);
+        uint64_t sync_ms = m ? m->fsync_now_us / 1000 : 0;
+        least = max_u64(least, sync_ms * ADMIT_WINDOW_BYTES / ADMIT_STALL_MS);
+    }
+    uint64_t kept =
+        w->bytes_max * period_ms / (period_ms + r->now_ms - w->resized_ms);
+    w->bytes_max = min_u64(max_u64(kept, least), ADMIT_WINDOW_BYTES);
+    w->resized_ms = r->now_ms;
 }
 
 /* A proposal that times out leaves the window, but stays in the log. So while
@@ -30,6 +65,7 @@ void replica_window_tick(struct replica *r)
     }
     bool is_late = r->now_ms - w->timed_ms >= r->config.request_timeout_ms;
     raft_cap_uncommitted(r->raft, is_late ? ADMIT_LARGE_BYTES : 0);
+    replica_window_resize(r);
 }
 
 void replica_window_enter(struct replica *r, struct replica_proposal *p)
@@ -40,6 +76,7 @@ void replica_window_enter(struct replica *r, struct replica_proposal *p)
     w->count++;
     w->bytes += p->size;
     w->entered_ms = r->now_ms;
+    w->entered_bytes = p->size;
 }
 
 void replica_window_leave(struct replica *r, struct replica_proposal *p)
@@ -65,6 +102,8 @@ void replica_window_replace(struct replica_proposal *p,
 void replica_window_advance(struct replica *r,
                             const struct replica_proposal *applied)
 {
+    r->window.bytes_max =
+        min_u64(r->window.bytes_max + applied->size, ADMIT_WINDOW_BYTES);
     while (!list_empty(&applied->in_window)) {
         replica_window_leave(r,
                              container_of(r->window.proposals.next,

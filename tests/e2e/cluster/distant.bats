@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A link on which TCP's and TLS's handshakes are slow too. tests/life only imitates them.
+# Real links: TCP's and TLS's handshakes are slow too, and packets queue. tests/life only imitates them.
 load ../helper
 
 setup() {
@@ -18,9 +18,9 @@ teardown() {
     ip netns del "$NS" 2>/dev/null || true
 }
 
-@test "hosts that are 800 ms apart form a cluster over TLS, and agree on its version" {
+start_apart() { # ONE-WAY-MS
     local i
-    background link ip netns exec "$NS" "$BUILD/faults/far_link" far 400 0
+    background link ip netns exec "$NS" "$BUILD/faults/far_link" far "$1" 0
     for i in 1 2; do
         background "$i" ip netns exec "$NS" "$COFRE" --name "m$i" --data-dir "$DIR/$i.data" \
             --listen-client-urls "http://127.0.0.1:${i}379" --advertise-client-urls "http://127.0.0.1:${i}379" \
@@ -29,5 +29,26 @@ teardown() {
             --initial-cluster-state auto --peer-auto-tls
     done
     wait_for 30 ip netns exec "$NS" "$COFRECTL" --endpoints 127.0.0.1:1379 put key value
+}
+
+@test "hosts that are 800 ms apart form a cluster over TLS, and agree on its version" {
+    start_apart 400
     wait_for 30 has_lines 1 '"etcdcluster":"3\.[1-9]' ip netns exec "$NS" curl -s 127.0.0.1:2379/version
+}
+
+@test "on a narrow link, a light client's writes succeed next to a heavy one's" {
+    local member
+    ip netns exec "$NS" tc qdisc add dev far root tbf rate 16mbit burst 32k latency 100ms ||
+        skip "needs tc and the kernel's token bucket filter"
+    start_apart 10
+    echo '{"key": "bGlnaHQ=", "value": "eA=="}' >"$DIR/light"
+    echo "{\"key\": \"aGVhdnk=\", \"value\": \"$(head -c 100000 /dev/urandom | base64 -w0)\"}" >"$DIR/heavy"
+    background heavy ip netns exec "$NS" curl -s -Z --parallel-immediate --parallel-max 200 \
+        --data-binary "@$DIR/heavy" '127.0.0.1:1379/v3/kv/put?[1-100000]'
+    wait_for 30 has_lines 1 '^etcd_server_proposals_pending [0-9]\{3\}' \
+        ip netns exec "$NS" curl -s 127.0.0.1:1379/metrics
+    for member in 1 2 1; do
+        ip netns exec "$NS" curl -sS --fail-with-body --interface 127.0.0.2 --data-binary "@$DIR/light" \
+            "127.0.0.1:${member}379/v3/kv/put"
+    done
 }

@@ -168,16 +168,79 @@ the_window_closes_before_the_queue_to_the_leader_is_full(void **state)
     finish();
 }
 
+static void ask_large(struct asked *a, uint64_t id, size_t size)
+{
+    *a = (struct asked){
+        .base = {.id = id, .data = bytes_new(size), .done = asked_done}};
+    memset(a->base.data->data, 0, size);
+    replica_propose(rig.r, &a->base);
+    pass();
+}
+
+/* Keeps the window full for 20 s, while `rate` bytes commit per second. Returns
+ * the largest number of bytes that were pending. */
+static uint64_t largest_backlog(size_t size, uint64_t rate)
+{
+    static struct asked a[4096];
+    uint64_t count = 0, largest = 0;
+    lead_alone();
+    uint64_t first = rig.written;
+    for (uint64_t ms = TICK_MS; ms <= 20000; ms += TICK_MS) {
+        for (; replica_window_is_open(rig.r); count++) {
+            assert_true(count < 4096);
+            ask_large(&a[count], 100 + count, size);
+        }
+        if (replica_pending(rig.r) * size > largest) {
+            largest = replica_pending(rig.r) * size;
+        }
+        replica_persisted(rig.r, first + ms * rate / 1000 / size);
+        health_synced(replica_health(rig.r), rig.now_ms, 1000);
+        tick(1);
+    }
+    assert_true(count >= 20 * rate / size);
+    for (uint64_t i = 0; i < count; i++) {
+        assert_int_equal(a[i].err, 0);
+    }
+    finish();
+    return largest;
+}
+
+static void the_window_holds_about_two_seconds_of_commits(void **state)
+{
+    assert_in_range(largest_backlog(100000, 500000), 500000, 1200000);
+    assert_in_range(largest_backlog(100000, 4000000), 4000000, 8000000);
+    assert_in_range(largest_backlog(1500000, 500000), 1500000, 3000000);
+}
+
+static void a_slow_disk_takes_a_burst_in_one_round(void **state)
+{
+    struct asked a[20];
+    lead_alone();
+    for (int i = 0; i < 1000 / TICK_MS; i++) {
+        health_synced(replica_health(rig.r), rig.now_ms, 1000000);
+        tick(1);
+    }
+    for (uint64_t i = 0; i < 20; i++) {
+        assert_true(replica_window_is_open(rig.r));
+        ask_large(&a[i], 100 + i, 1 << 20);
+    }
+    finish();
+}
+
 static void a_probe_opens_a_window_that_is_full_of_lost_entries(void **state)
 {
-    struct asked lost, probe, successor = {.base = {.done = asked_done}};
+    struct asked earlier[5], lost, probe,
+        successor = {.base = {.done = asked_done}};
     follow_other();
-    lost = (struct asked){.base = {.id = 81, .data = bytes_new(32 << 20)}};
-    replica_propose(rig.r, &lost.base);
+    sync_log();
+    for (uint64_t i = 0; i < 5; i++) {
+        ask_large(&earlier[i], 70 + i, 100 << 10);
+    }
+    ask_large(&lost, 81, 100 << 10);
     assert_true(replica_propose_leave(rig.r, &lost.base, &successor.base));
     tick(1);
     assert_false(replica_window_is_open(rig.r));
-    tick(4);
+    tick(8);
     assert_true(replica_window_is_open(rig.r));
     ask(&probe, 82);
     assert_false(replica_window_is_open(rig.r));
@@ -198,11 +261,7 @@ static void a_probe_opens_a_window_that_is_full_of_lost_entries(void **state)
 
 static uint64_t last_index_after_a_large_proposal(struct asked *a, uint64_t id)
 {
-    *a = (struct asked){
-        .base = {.id = id, .data = bytes_new(3 << 20), .done = asked_done}};
-    memset(a->base.data->data, 0, a->base.data->size);
-    replica_propose(rig.r, &a->base);
-    pass();
+    ask_large(a, id, 3 << 20);
     return replica_status(rig.r)->last_index;
 }
 
@@ -234,16 +293,16 @@ a_deferred_proposal_waits_for_admission_or_its_deadline(void **state)
         a[i].base.is_deferred = true;
         replica_propose(rig.r, &a[i].base);
     }
-    tick(1);
+    tick(TIMEOUT_MS / TICK_MS - 1);
     sync_log();
     assert_int_equal(a[0].calls + a[1].calls, 0);
-    replica_propose_admit(rig.r, &a[1].base);
-    pass();
+    replica_propose_admit(rig.r, &a[0].base);
+    tick(2);
+    assert_int_equal(a[1].err, ERR_AGAIN);
+    assert_int_equal(a[0].calls, 0);
     sync_log();
-    assert_int_equal(a[1].calls, 1);
-    assert_int_equal(a[1].err, 0);
-    tick(TIMEOUT_MS / TICK_MS);
-    assert_int_equal(a[0].err, ERR_AGAIN);
+    assert_int_equal(a[0].calls, 1);
+    assert_int_equal(a[0].err, 0);
     assert_true(replica_window_is_open(rig.r));
     finish();
 }
@@ -495,6 +554,8 @@ int main(void)
         cmocka_unit_test(one_that_waited_is_proposed_to_the_new_leader),
         cmocka_unit_test(
             the_window_closes_before_the_queue_to_the_leader_is_full),
+        cmocka_unit_test(the_window_holds_about_two_seconds_of_commits),
+        cmocka_unit_test(a_slow_disk_takes_a_burst_in_one_round),
         cmocka_unit_test(a_probe_opens_a_window_that_is_full_of_lost_entries),
         cmocka_unit_test(retries_do_not_fill_the_log_while_nothing_commits),
         cmocka_unit_test(
