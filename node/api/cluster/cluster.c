@@ -40,16 +40,9 @@ static void api_cluster_serve(struct api_call *c)
 
 void api_member_list(struct grpc_call *call, struct slice message)
 {
-    struct proto_field f;
-    bool linearizable = false;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == MEMBER_LIST_REQUEST_LINEARIZABLE &&
-            f.wire == PROTO_VARINT) {
-            linearizable = f.value != 0;
-        }
-    }
-    if (more < 0) {
+    int64_t linearizable;
+    if (proto_decode_number(message, MEMBER_LIST_REQUEST_LINEARIZABLE,
+                            &linearizable) != 0) {
         api_fail_unmarshal(call);
         return;
     }

@@ -78,16 +78,9 @@ static void compaction_applied(struct api_call *c)
 
 void api_kv_compact(struct grpc_call *call, struct slice message)
 {
-    struct proto_field f;
-    struct slice rest = message;
-    bool physical = false;
-    int more;
-    while ((more = proto_next(&rest, &f)) > 0) {
-        if (f.number == COMPACTION_REQUEST_PHYSICAL && f.wire == PROTO_VARINT) {
-            physical = f.value != 0;
-        }
-    }
-    if (more < 0) {
+    int64_t physical;
+    if (proto_decode_number(message, COMPACTION_REQUEST_PHYSICAL, &physical) !=
+        0) {
         api_fail_unmarshal(call);
         return;
     }

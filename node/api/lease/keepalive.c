@@ -369,15 +369,8 @@ void api_keepalive(struct grpc_call *call, struct slice message)
         list_init(&ka->queue);
         list_init(&ka->turn.link);
     }
-    struct proto_field f;
-    int64_t id = 0;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == LEASE_KEEP_ALIVE_REQUEST_ID && f.wire == PROTO_VARINT) {
-            id = (int64_t)f.value;
-        }
-    }
-    if (more < 0) {
+    int64_t id;
+    if (proto_decode_number(message, LEASE_KEEP_ALIVE_REQUEST_ID, &id) != 0) {
         api_fail_unmarshal(call);
         return;
     }

@@ -163,15 +163,8 @@ static void api_maintenance_hashed(void *ctx, int err,
 
 void api_hash_kv(struct grpc_call *call, struct slice message)
 {
-    struct proto_field f;
-    int64_t revision = 0;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == HASH_KVREQUEST_REVISION && f.wire == PROTO_VARINT) {
-            revision = (int64_t)f.value;
-        }
-    }
-    if (more < 0) {
+    int64_t revision;
+    if (proto_decode_number(message, HASH_KVREQUEST_REVISION, &revision) != 0) {
         api_fail_unmarshal(call);
         return;
     }
@@ -252,16 +245,9 @@ static bool leader_moved(struct waiter *w)
 
 void api_move_leader(struct grpc_call *call, struct slice message)
 {
-    struct proto_field f;
-    uint64_t target = 0;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == MOVE_LEADER_REQUEST_TARGET_ID &&
-            f.wire == PROTO_VARINT) {
-            target = f.value;
-        }
-    }
-    if (more < 0) {
+    int64_t target;
+    if (proto_decode_number(message, MOVE_LEADER_REQUEST_TARGET_ID, &target) !=
+        0) {
         api_fail_unmarshal(call);
         return;
     }

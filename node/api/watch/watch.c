@@ -162,19 +162,12 @@ static int api_watch_create(struct api_stream *s, struct slice message)
 
 static int api_watch_cancel(struct api_stream *s, struct slice message)
 {
-    struct proto_field f;
-    int64_t id = 0;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == WATCH_CANCEL_REQUEST_WATCH_ID &&
-            f.wire == PROTO_VARINT) {
-            id = (int64_t)f.value;
-        }
-    }
-    if (more == 0) {
+    int64_t id;
+    int err = proto_decode_number(message, WATCH_CANCEL_REQUEST_WATCH_ID, &id);
+    if (err == 0) {
         watch_cancel(s->state, id);
     }
-    return more;
+    return err;
 }
 
 void api_watch(struct grpc_call *call, struct slice message)

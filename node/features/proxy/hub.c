@@ -136,16 +136,9 @@ static int proxy_hub_create(struct hub_stream *s, struct slice message)
 
 static int proxy_hub_cancel(struct hub_stream *s, struct slice message)
 {
-    struct proto_field f;
-    int64_t id = 0;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == WATCH_CANCEL_REQUEST_WATCH_ID &&
-            f.wire == PROTO_VARINT) {
-            id = (int64_t)f.value;
-        }
-    }
-    struct hub_watcher *w = more == 0 ? proxy_hub_find(s, id) : NULL;
+    int64_t id;
+    int err = proto_decode_number(message, WATCH_CANCEL_REQUEST_WATCH_ID, &id);
+    struct hub_watcher *w = err == 0 ? proxy_hub_find(s, id) : NULL;
     if (w) {
         struct hub_response say = {
             .header = &s->link->header, .watch_id = id, .canceled = true};
@@ -153,7 +146,7 @@ static int proxy_hub_cancel(struct hub_stream *s, struct slice message)
         hub_watcher_free(w);
         hub_send(s, &say, NULL);
     }
-    return more;
+    return err;
 }
 
 int hub_stream_message(struct hub_stream *s, struct slice message)

@@ -351,18 +351,6 @@ static int hub_answer_read_header(struct slice message, struct hub_header *ret)
     return more;
 }
 
-static int read_mod_revision(struct slice kv, int64_t *ret)
-{
-    struct proto_field f;
-    int more;
-    while ((more = proto_next(&kv, &f)) > 0) {
-        if (f.number == KEY_VALUE_MOD_REVISION && f.wire == PROTO_VARINT) {
-            *ret = (int64_t)f.value;
-        }
-    }
-    return more;
-}
-
 static int hub_answer_read_event(struct answer *a, struct slice message)
 {
     struct hub_events *e = &a->events;
@@ -374,7 +362,8 @@ static int hub_answer_read_event(struct answer *a, struct slice message)
         if (f.number == EVENT_TYPE && f.wire == PROTO_VARINT) {
             event.is_delete = f.value != 0;
         } else if (f.number == EVENT_KV && f.wire == PROTO_BYTES) {
-            err = read_mod_revision(f.bytes, &event.revision);
+            err = proto_decode_number(f.bytes, KEY_VALUE_MOD_REVISION,
+                                      &event.revision);
         } else if (f.number == EVENT_PREV_KV && f.wire == PROTO_BYTES) {
             e->prev_bytes += f.bytes.size;
         }

@@ -132,27 +132,12 @@ static void proxy_keeper_on_up(void *ctx)
     }
 }
 
-static int proxy_keeper_read_id(struct slice message, uint32_t number,
-                                int64_t *ret)
-{
-    struct proto_field f;
-    int more;
-    int64_t id = 0;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == number && f.wire == PROTO_VARINT) {
-            id = (int64_t)f.value;
-        }
-    }
-    *ret = id;
-    return more;
-}
-
 static void proxy_keeper_on_message(void *ctx, struct slice message)
 {
     struct shared_stream *shared = ctx;
     int64_t id;
     struct renewal *a =
-        proxy_keeper_read_id(message, LEASE_KEEP_ALIVE_RESPONSE_ID, &id) == 0
+        proto_decode_number(message, LEASE_KEEP_ALIVE_RESPONSE_ID, &id) == 0
             ? keeper_find_renewal(shared, id)
             : NULL;
     if (a == NULL) {
@@ -281,7 +266,7 @@ int keeper_stream_message(struct keeper_stream *s, struct slice message)
 {
     struct shared_stream *shared = s->shared;
     int64_t id;
-    int err = proxy_keeper_read_id(message, LEASE_KEEP_ALIVE_REQUEST_ID, &id);
+    int err = proto_decode_number(message, LEASE_KEEP_ALIVE_REQUEST_ID, &id);
     if (err || shared == NULL) {
         return err;
     }

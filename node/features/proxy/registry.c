@@ -159,18 +159,6 @@ static int read_kv(struct slice message, struct key_value *ret)
     return more;
 }
 
-static int read_revision(struct slice header, int64_t *ret)
-{
-    struct proto_field f;
-    int more;
-    while ((more = proto_next(&header, &f)) > 0) {
-        if (f.number == RESPONSE_HEADER_REVISION && f.wire == PROTO_VARINT) {
-            *ret = (int64_t)f.value;
-        }
-    }
-    return more;
-}
-
 static void proxy_registry_apply(struct registry *r, const struct key_value *kv,
                                  bool is_put)
 {
@@ -192,7 +180,8 @@ static int walk_range(struct registry *r, struct slice response,
     while ((more = proto_next(&response, &f)) > 0) {
         int err = 0;
         if (f.number == RANGE_RESPONSE_HEADER && f.wire == PROTO_BYTES) {
-            err = read_revision(f.bytes, ret_revision);
+            err = proto_decode_number(f.bytes, RESPONSE_HEADER_REVISION,
+                                      ret_revision);
         } else if (f.number == RANGE_RESPONSE_KVS && f.wire == PROTO_BYTES) {
             err = read_kv(f.bytes, &kv);
             if (err == 0 && r) {

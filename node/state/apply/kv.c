@@ -203,15 +203,9 @@ static void apply_on_compacted(void *ctx, int err)
 int apply_compaction(struct apply *a, struct slice message,
                      struct apply_out *out)
 {
-    int64_t revision = 0;
-    struct proto_field f;
-    int more;
-    while ((more = proto_next(&message, &f)) > 0) {
-        if (f.number == COMPACTION_REQUEST_REVISION && f.wire == PROTO_VARINT) {
-            revision = (int64_t)f.value;
-        }
-    }
-    if (more < 0) {
+    int64_t revision;
+    if (proto_decode_number(message, COMPACTION_REQUEST_REVISION, &revision) !=
+        0) {
         return ERR_CORRUPT;
     }
     int err = mvcc_compact(*a->mvcc, revision,

@@ -208,6 +208,22 @@ int proto_next_but_groups(struct slice *rest, struct proto_field *ret_field)
     return 0;
 }
 
+int proto_decode_number(struct slice message, uint32_t field, int64_t *ret)
+{
+    struct proto_field f;
+    int more;
+    int64_t value = 0;
+    while ((more = proto_next(&message, &f)) > 0) {
+        if (f.number == field && f.wire == PROTO_VARINT) {
+            value = (int64_t)f.value;
+        }
+    }
+    if (more == 0) {
+        *ret = value;
+    }
+    return more;
+}
+
 /* Number and wire type in one value, so that a field with an unexpected wire
  * type is treated as unknown. */
 #define KEY(number, wire) ((number) << 3 | (wire))

@@ -102,6 +102,8 @@ int proto_next(struct slice *rest, struct proto_field *ret_field);
 /* The same, but skips complete groups, nested up to 32 levels: etcd's members
  * accept them in messages between members. */
 int proto_next_but_groups(struct slice *rest, struct proto_field *ret_field);
+/* Reads one varint field, which is 0 if absent. ERR_INVALID. */
+int proto_decode_number(struct slice message, uint32_t field, int64_t *ret);
 
 /* ---- requests of the hot paths; slices borrow from the message ---- */
 struct proto_put {
