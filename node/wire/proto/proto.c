@@ -96,7 +96,8 @@ static inline int proto_take_tag(struct slice *rest, struct proto_field *ret)
 }
 
 /* Reads a field's value, of any wire type but groups. */
-static inline int proto_take_value(struct slice *rest, struct proto_field *f)
+__attribute__((always_inline)) static inline int
+proto_take_value(struct slice *rest, struct proto_field *f)
 {
     uint64_t size = 0;
     int err;
@@ -144,8 +145,8 @@ static inline bool proto_take_short_bytes(struct slice *rest,
 
 /* Inline for speed, since every request is decoded twice by the functions
  * below. */
-static inline int proto_read_field(struct slice *rest,
-                                   struct proto_field *ret_field)
+__attribute__((always_inline)) static inline int
+proto_read_field(struct slice *rest, struct proto_field *ret_field)
 {
     if (rest->size == 0) {
         return 0;
