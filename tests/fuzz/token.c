@@ -37,7 +37,7 @@ static void check_signed(struct slice token)
     struct jwt *jwt = key_of_seeds();
     struct slice user, again;
     uint64_t revision, revision_again;
-    int err = jwt_check(jwt, token, NOW, &user, &revision);
+    int err = jwt_check(jwt, token, NOW, 8, &user, &revision);
     CHECK(err == 0 || err == ERR_BAD_TOKEN);
     if (err) {
         return;
@@ -45,13 +45,13 @@ static void check_signed(struct slice token)
     CHECK(revision <= INT64_MAX);
     struct buf name = BUF_INIT(TOKEN_MAX), changed = BUF_INIT(TOKEN_MAX);
     buf_append_slice(&name, user);
-    CHECK(jwt_check(jwt, token, NOW, &again, &revision_again) == 0);
+    CHECK(jwt_check(jwt, token, NOW, 8, &again, &revision_again) == 0);
     CHECK(slice_eq(buf_slice(&name), again) && revision == revision_again);
     buf_append_slice(&changed, token);
     uint8_t *dot = memrchr(changed.data, '.', changed.size);
     dot[1] = dot[1] == 'e' ? 'f' : 'e';
-    CHECK(jwt_check(jwt, buf_slice(&changed), NOW, &again, &revision_again) ==
-          ERR_BAD_TOKEN);
+    CHECK(jwt_check(jwt, buf_slice(&changed), NOW, 8, &again,
+                    &revision_again) == ERR_BAD_TOKEN);
     buf_release(&changed);
     buf_release(&name);
 }

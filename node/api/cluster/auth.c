@@ -252,6 +252,7 @@ void api_auth_change_password(struct grpc_call *call, struct slice message)
 struct login {
     struct password_job job;
     uint64_t auth_revision;
+    bool is_local; /* the voters have not seen this login */
     struct jwt *signer;
     struct buf token;
     int sign_err;
@@ -264,7 +265,7 @@ static void api_auth_sign(void *ctx)
 {
     struct login *l = ctx;
     l->sign_err = jwt_sign(l->signer, l->job.name, l->auth_revision,
-                           (uint64_t)clock_unix_s(), &l->token);
+                           l->is_local, (uint64_t)clock_unix_s(), &l->token);
 }
 
 static void auth_signed(void *ctx)
@@ -348,7 +349,8 @@ static void propose_token(struct password_job *s)
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
     proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
                     slice_of(prefix, sizeof prefix));
-    if (api_is_cut_off(s->base.api)) {
+    l->is_local = api_is_cut_off(s->base.api);
+    if (l->is_local) {
         api_auth_apply_locally(&s->base, buf_slice(&entry));
     } else {
         api_propose(&s->base, ENTRY_AUTHENTICATE, buf_slice(&entry),

@@ -125,9 +125,10 @@ struct jwt *jwt_ref(struct jwt *j);
 void jwt_unref(struct jwt *j); /* NULL is fine */
 /* Appends a signed token. May be called on any thread, since signing can take
  * milliseconds. ERR_UNSUPPORTED: there is no private key; ERR_INVALID: OpenSSL
- * failed. */
+ * failed. A provisional token is for a password that may have been changed, and
+ * is valid only where auth is still at `revision`. */
 int jwt_sign(const struct jwt *j, struct slice user, uint64_t revision,
-             uint64_t now_s, struct buf *ret_token);
+             bool is_provisional, uint64_t now_s, struct buf *ret_token);
 
 /* True when the encoded UserAddOptions have no_password. */
 bool auth_says_no_password(struct slice options);

@@ -30,6 +30,7 @@ struct cached_token {
     struct table_link link;
     struct list order;
     uint64_t revision;
+    bool is_provisional;
     double begins_s; /* the claim nbf, Unix time; 0: none */
     double ends_s;   /* the claim exp, Unix time; 0: none */
     size_t token_size;
@@ -108,7 +109,7 @@ static int auth_jwt_decode(struct slice text, struct buf *ret_bytes)
 /* ---- signing ---- */
 
 int jwt_sign(const struct jwt *j, struct slice user, uint64_t revision,
-             uint64_t now_s, struct buf *ret_token)
+             bool is_provisional, uint64_t now_s, struct buf *ret_token)
 {
     struct buf part = BUF_INIT(TOKEN_SIZE_MAX);
     size_t start = ret_token->size;
@@ -120,7 +121,7 @@ int jwt_sign(const struct jwt *j, struct slice user, uint64_t revision,
                (unsigned long long)(now_s + j->ttl_s),
                (unsigned long long)revision);
     text_json_string(&part, user);
-    buf_append_byte(&part, '}');
+    buf_append_str(&part, is_provisional ? ",\"provisional\":true}" : "}");
     buf_append_byte(ret_token, '.');
     append_coded(ret_token, buf_slice(&part));
     part.size = 0;
@@ -257,6 +258,8 @@ static struct cached_token *read_claims(struct slice part, struct slice token)
         size_t user_size = json_string_length(user);
         k = mem_alloc(sizeof *k + token.size + user_size);
         *k = (struct cached_token){.revision = (uint64_t)revision,
+                                   .is_provisional = json_is_true(
+                                       json_object_get(claims, "provisional")),
                                    .begins_s = begins_s,
                                    .ends_s = ends_s,
                                    .token_size = token.size,
@@ -301,7 +304,8 @@ static struct cached_token *auth_jwt_verify(struct jwt *j, struct slice token)
 }
 
 int jwt_check(struct jwt *j, struct slice token, uint64_t now_s,
-              struct slice *ret_user, uint64_t *ret_revision)
+              uint64_t auth_revision, struct slice *ret_user,
+              uint64_t *ret_revision)
 {
     struct cached_token *k = auth_jwt_cache_find(j, token);
     k = k ? k : auth_jwt_verify(j, token);
@@ -310,7 +314,8 @@ int jwt_check(struct jwt *j, struct slice token, uint64_t now_s,
     }
     double now = (double)now_s;
     if ((k->ends_s != 0 && now >= trunc(k->ends_s)) ||
-        now < trunc(k->begins_s)) {
+        now < trunc(k->begins_s) ||
+        (k->is_provisional && k->revision < auth_revision)) {
         auth_jwt_cache_remove(j, k);
         return ERR_BAD_TOKEN;
     }

@@ -25,9 +25,10 @@ struct jwt_config {
 int jwt_new(const struct jwt_config *config, struct jwt **ret_jwt,
             struct buf *why);
 /* Verifies a token, and caches the result. *ret_user is valid until the next
- * call. ERR_BAD_TOKEN: malformed, wrong signature, expired, or not valid yet.
- */
+ * call. ERR_BAD_TOKEN: malformed, wrong signature, expired, not valid yet,
+ * or provisional and older than `auth_revision`. */
 int jwt_check(struct jwt *j, struct slice token, uint64_t now_s,
-              struct slice *ret_user, uint64_t *ret_revision);
+              uint64_t auth_revision, struct slice *ret_user,
+              uint64_t *ret_revision);
 
 #endif

@@ -129,8 +129,8 @@ int auth_check_token(struct auth *a, struct slice token, uint64_t now_ms,
                      uint64_t unix_s, struct auth_caller *ret_who)
 {
     if (a->scheme.kind == AUTH_SIGNED) {
-        return jwt_check(a->scheme.jwt, token, unix_s, &ret_who->user,
-                         &ret_who->revision);
+        return jwt_check(a->scheme.jwt, token, unix_s, a->revision,
+                         &ret_who->user, &ret_who->revision);
     }
     ret_who->revision = a->revision;
     struct slice letters;

@@ -38,7 +38,7 @@ enable_users() {
     ctl_on 2 endpoint health
     curl -sf "$(node_url 2)/readyz"
     for command in 'put a second' 'del a' 'compaction 1' 'lease grant 5' "lease revoke $lease" \
-        "lease keep-alive --once $lease" 'lock name true' 'role add app'; do
+        "lease keep-alive --once $lease" 'lock name true' 'role add app' 'incr count'; do
         # shellcheck disable=SC2086 # words
         run ! ctl_on 2 $command
         has "$output" "$READ_ONLY"
@@ -98,6 +98,23 @@ reads_while_cut_off() { # [FLAG...]
 @test "a standby that is cut off also issues JWTs" {
     openssl genpkey -algorithm ed25519 -out "$BATS_TEST_TMPDIR/jwt.key"
     reads_while_cut_off --auth-token "jwt,priv-key=$BATS_TEST_TMPDIR/jwt.key,sign-method=EdDSA"
+}
+
+@test "the voters accept a JWT from a standby that is cut off only until the users change" {
+    local token
+    openssl genpkey -algorithm ed25519 -out "$BATS_TEST_TMPDIR/jwt.key"
+    sites_init 1 1 --auth-token "jwt,priv-key=$BATS_TEST_TMPDIR/jwt.key,sign-method=EdDSA"
+    sites_start
+    enable_users
+    wait_for 30 ctl_on 2 --user root:secret user list
+    node_signal 1 STOP
+    wait_for 30 has_lines 1 '^etcd_server_has_leader 0' curl -s "$(node_url 2)/metrics"
+    token=$(curl -s -d '{"name":"root","password":"secret"}' "$(node_url 2)/v3/auth/authenticate" | jq -er .token)
+    node_signal 1 CONT
+    list_users() { curl -s -H "Authorization: $token" -d '{}' "$(node_url 1)/v3/auth/user/list"; }
+    wait_for 30 has_lines 1 '"app"' list_users
+    ctl_on 1 --user root:secret user passwd root --interactive=false <<<new
+    has "$(list_users)" 'invalid auth token'
 }
 
 @test "a token from a connected standby is valid on the voters" {

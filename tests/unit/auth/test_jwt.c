@@ -67,7 +67,7 @@ static int check(struct jwt *j, struct slice token, uint64_t now_s)
 {
     struct slice user;
     uint64_t revision;
-    int err = jwt_check(j, token, now_s, &user, &revision);
+    int err = jwt_check(j, token, now_s, 8, &user, &revision);
     if (err == 0) {
         assert_int_equal(revision, 7);
         assert_true(slice_eq_str(user, "Jos\xc3\xa9 \"root\""));
@@ -78,8 +78,8 @@ static int check(struct jwt *j, struct slice token, uint64_t now_s)
 static struct buf token_of(const struct jwt *j)
 {
     struct buf t = BUF_INIT(1 << 16);
-    assert_int_equal(jwt_sign(j, slice_str("Jos\xc3\xa9 \"root\""), 7, NOW, &t),
-                     0);
+    assert_int_equal(
+        jwt_sign(j, slice_str("Jos\xc3\xa9 \"root\""), 7, false, NOW, &t), 0);
     return t;
 }
 
@@ -152,7 +152,7 @@ static int check_claims(const char *header, const char *claims)
     token.size--;
     struct slice user;
     uint64_t revision;
-    int err = jwt_check(j, buf_slice(&token), NOW, &user, &revision);
+    int err = jwt_check(j, buf_slice(&token), NOW, 8, &user, &revision);
     buf_release(&token);
     jwt_unref(j);
     return err;
@@ -217,7 +217,7 @@ static void clocks(void **state)
     /* A public key cannot sign. */
     j = open_key("ES256", "ec.pub", NULL);
     buf_init(&token, 4096);
-    assert_int_equal(jwt_sign(j, slice_str("a"), 1, NOW, &token),
+    assert_int_equal(jwt_sign(j, slice_str("a"), 1, false, NOW, &token),
                      ERR_UNSUPPORTED);
     buf_release(&token);
     jwt_unref(j);

@@ -1,6 +1,7 @@
 /* cofrectl incr and ttl. */
 #include <cofre_recipes.h>
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "cli/cli.h"
@@ -14,9 +15,10 @@ static void run_incr(struct cli *x, int argc, char **argv)
                  "incr requires a key and an optional integer (default 1)");
     }
     cli_begin(x, CLI_SIMPLE);
-    int code =
-        cofre_add(cli_connect(x, true), COFRE_STR(argv[0]), summand, &sum);
-    if (code == COFRE_FAILED_PRECONDITION || code == COFRE_OUT_OF_RANGE) {
+    struct cofre *c = cli_connect(x, true);
+    int code = cofre_add(c, COFRE_STR(argv[0]), summand, &sum);
+    /* A server may fail with the same codes, as a standby does. */
+    if (code != COFRE_OK && strstr(cofre_error_text(c), "the old value")) {
         cli_exit(CLI_EXIT_UNMET, "%s",
                  code == COFRE_OUT_OF_RANGE
                      ? "the value or the sum does not fit in 64 bits"
