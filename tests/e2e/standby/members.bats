@@ -179,6 +179,25 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     wait_for 30 grep -q 'its cluster has continued on other hosts' "$DIR/1.log"
 }
 
+@test "a standby does not take an empty cluster at the main site for its own" {
+    sites_init 1 1
+    sites_start
+    ctl_on 1 put a 1
+    is 1 "$(value_on 2 a)"
+    node_stop 2
+    node_kill 1
+    rm -r "$DIR/1.data"
+    main_start
+    standby_start 2
+    wait_for 30 curl -sf "$(node_url 2)/metrics"
+    ETCD_DATA_DIR=$DIR/2.data run ! ctl_on 2 host recover
+    has "$output" 'this standby is not following it'
+    node_stop 1
+    take_over_on 2
+    wait_for 30 ctl_on 2 put b 2
+    is 1 "$(value_on 2 a)"
+}
+
 @test "a removed host can bootstrap another cluster with new hosts" {
     local i
     sites_init 3 2

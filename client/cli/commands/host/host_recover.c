@@ -291,6 +291,27 @@ static void recover_check_standby(const struct recover_survey *s,
          "and a lock can have a holder at each.");
 }
 
+/* Hosts that have bootstrapped a new cluster have the IDs of the old one, so
+ * their leader may not be this standby's. */
+static void recover_refuse_working(const struct recover_survey *s,
+                                   const struct host_node *h,
+                                   const struct recover_member *working)
+{
+    for (const struct recover_member *m = s->list; m < s->list + s->count;
+         m++) {
+        if (m->id == h->id && m->is_standby && !m->has_leader) {
+            cli_exit(CLI_EXIT_ERROR,
+                     "%s has a leader, but this standby is not following it; "
+                     "check the standby's log. If the main site has lost its "
+                     "data and formed a new cluster, stop it and run this "
+                     "command again",
+                     working->name);
+        }
+    }
+    cli_exit(CLI_EXIT_ERROR, "the cluster has a leader and is working; "
+                             "there is nothing to recover");
+}
+
 /* Exits the process unless this node may continue alone: there is no leader, no
  * majority of the voters responds, and no voter with a store has a log that is
  * more up to date by Raft's rule. */
@@ -304,8 +325,7 @@ static void recover_check(const struct recover_survey *s,
         const struct recover_member *m = &s->list[i];
         /* An ordinary learner does not notice that its leader is gone. */
         if (m->has_leader && (m->is_voter || m->is_standby)) {
-            cli_exit(CLI_EXIT_ERROR, "the cluster has a leader and is working; "
-                                     "there is nothing to recover");
+            recover_refuse_working(s, h, m);
         }
         voters += m->is_voter;
         alive += m->is_voter && (m->answers || m->hides_log);
