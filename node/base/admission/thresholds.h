@@ -79,8 +79,9 @@ enum {
        window shrinks to a light fraction of this. */
     ADMIT_WINDOW_BYTES = 32 << 20,
     /* A closed window still admits a proposal this often, because nothing
-       reports that the earlier ones were lost. */
-    ADMIT_WINDOW_PROBE_MS = 500,
+       reports that the earlier ones were lost. More frequent probes of the
+       largest size would fill a narrow link. */
+    ADMIT_WINDOW_PROBE_MS = 1000,
 
     /* ---- CPU shares; see features/sharing ---- */
     /* The unmeasured cost of a request, in HTTP/2 and TLS. */

@@ -41,7 +41,7 @@ struct replica_window {
     struct list proposals; /* in the order in which they entered */
     uint64_t count, bytes;
     uint64_t bytes_max, resized_ms;
-    uint64_t entered_ms, entered_bytes; /* of the last one that entered */
+    uint64_t entered_ms; /* when the last one entered */
     /* An entry whose commit is being timed, and since when. */
     uint64_t timed_index, timed_ms;
 };

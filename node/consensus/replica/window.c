@@ -17,35 +17,29 @@
 #include "base/minmax.h"
 #include "internal.h"
 
-static uint64_t replica_window_period_ms(const struct replica *r)
-{
-    return r->config.request_timeout_ms / ADMIT_RESERVE_DIVISOR;
-}
-
-/* A probe also waits until the last proposal can have arrived, or large probes
- * would fill a narrow link. */
 bool replica_window_is_open(const struct replica *r)
 {
     const struct replica_window *w = &r->window;
     return (w->count < ADMIT_WINDOW_ENTRIES && w->bytes < w->bytes_max) ||
-           r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS +
-                            w->entered_bytes * replica_window_period_ms(r) /
-                                w->bytes_max;
+           r->now_ms >= w->entered_ms + ADMIT_WINDOW_PROBE_MS;
 }
 
-/* With a slow disk, the rounds that a window needs to grow would take too long,
- * so it stays large. */
+/* With slow disks or distant members, the rounds that a window needs to grow
+ * would take too long, so it stays larger. A round trip counts less than a
+ * sync, because the queue of a narrow link lengthens it too. */
 void replica_window_resize(struct replica *r)
 {
     struct replica_window *w = &r->window;
     const struct raft_conf_state *conf = raft_conf(r->raft);
-    uint64_t period_ms = replica_window_period_ms(r);
+    uint64_t period_ms = r->config.request_timeout_ms / ADMIT_RESERVE_DIVISOR;
     uint64_t least = ADMIT_WINDOW_BYTES / ADMIT_LIGHT_DIVISOR;
     for (uint32_t i = 0; i < conf->voter_count; i++) {
         const struct health_member *m =
             health_member(r->health, conf->voters[i]);
-        uint64_t sync_ms = m ? m->fsync_now_us / 1000 : 0;
-        least = max_u64(least, sync_ms * ADMIT_WINDOW_BYTES / ADMIT_STALL_MS);
+        uint64_t ms = m ? m->fsync_now_us / 1000 +
+                              m->rtt_median_ms / ADMIT_RESERVE_DIVISOR
+                        : 0;
+        least = max_u64(least, ms * ADMIT_WINDOW_BYTES / ADMIT_STALL_MS);
     }
     uint64_t kept =
         w->bytes_max * period_ms / (period_ms + r->now_ms - w->resized_ms);
@@ -76,7 +70,6 @@ void replica_window_enter(struct replica *r, struct replica_proposal *p)
     w->count++;
     w->bytes += p->size;
     w->entered_ms = r->now_ms;
-    w->entered_bytes = p->size;
 }
 
 void replica_window_leave(struct replica *r, struct replica_proposal *p)

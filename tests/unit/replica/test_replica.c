@@ -209,7 +209,7 @@ static void the_window_holds_about_two_seconds_of_commits(void **state)
 {
     assert_in_range(largest_backlog(100000, 500000), 500000, 1200000);
     assert_in_range(largest_backlog(100000, 4000000), 4000000, 8000000);
-    assert_in_range(largest_backlog(1500000, 500000), 1500000, 3000000);
+    assert_in_range(largest_backlog(1500000, 2000000), 1500000, 6000000);
 }
 
 static void a_slow_disk_takes_a_burst_in_one_round(void **state)
@@ -229,18 +229,14 @@ static void a_slow_disk_takes_a_burst_in_one_round(void **state)
 
 static void a_probe_opens_a_window_that_is_full_of_lost_entries(void **state)
 {
-    struct asked earlier[5], lost, probe,
-        successor = {.base = {.done = asked_done}};
+    struct asked lost, probe, successor = {.base = {.done = asked_done}};
     follow_other();
     sync_log();
-    for (uint64_t i = 0; i < 5; i++) {
-        ask_large(&earlier[i], 70 + i, 100 << 10);
-    }
-    ask_large(&lost, 81, 100 << 10);
+    ask_large(&lost, 81, 32 << 20);
     assert_true(replica_propose_leave(rig.r, &lost.base, &successor.base));
     tick(1);
     assert_false(replica_window_is_open(rig.r));
-    tick(8);
+    tick(9);
     assert_true(replica_window_is_open(rig.r));
     ask(&probe, 82);
     assert_false(replica_window_is_open(rig.r));
