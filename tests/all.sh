@@ -98,11 +98,12 @@ suite_life() {
         # 51001556: a standby restarts just before a takeover, late in a second.
         # 51003246: a member that joined later loses its store just after its removal.
         # 51004820: the new main site contacts an old host that has lost its data.
+        # 51016941: the power fails while a standby records its replacement.
         local seed
         for seed in 3708115 3922713 3991873 4363611 4372440 4522431 8020501 11014368 11091421 \
             11093159 12003160 12052137 13021398 13047912 13056738 15019672 \
             30000133 30001883 30002007 30004642 30006087 30008859 31021336 31023793 40015070 \
-            41017719 41043883 51001556 51003246 51004820; do
+            41017719 41043883 51001556 51003246 51004820 51016941; do
             "$BUILD/life.rel" --seed "$seed" || return 1
         done
         "$BUILD/life.rel" --runs 100 && "$BUILD/life.rel" --runs 100 --from 40000000 &&

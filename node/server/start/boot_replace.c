@@ -130,6 +130,12 @@ struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
     struct members all;
     struct buf json = BUF_INIT(1 << 20);
     node_copies_read_members(n, &all);
+    /* A crash in replacement_note_added() can leave a list that has only this
+     * member's successor. That one has never run, and is replaced in turn. */
+    if (all.count == 0 && s->phase == LIFECYCLE_REQUESTED) {
+        n->id = 0;
+        node_copies_read_members(n, &all);
+    }
     const struct member *self = members_find(&all, n->id);
     if (self == NULL || all.count == 1) {
         members_release(&all);
