@@ -299,7 +299,8 @@ static void recover_refuse_working(const struct recover_survey *s,
 {
     for (const struct recover_member *m = s->list; m < s->list + s->count;
          m++) {
-        if (m->id == h->id && m->is_standby && !m->has_leader) {
+        if (m->id == h->id && m->is_standby && !m->has_leader &&
+            working->is_voter) {
             cli_exit(CLI_EXIT_ERROR,
                      "%s has a leader, but this standby is not following it; "
                      "check the standby's log. If the main site has lost its "
