@@ -9,6 +9,7 @@
 #include "server/peers/plaintext.h"
 #include "server/repair/repair.h"
 #include "server/snapshots/snapshots.h"
+#include "server/survey/survey.h"
 
 static void peer_message(void *ctx, struct raft_message *m)
 {
@@ -84,9 +85,7 @@ static bool peer_is_removed(void *ctx, uint64_t id)
 
 static bool peer_is_standby(void *ctx, uint64_t id)
 {
-    const struct node *n = ctx;
-    const struct member *m = members_find(&n->members, id);
-    return m && m->is_standby;
+    return standby_is(ctx, id);
 }
 
 void node_peers_start(struct node *n)

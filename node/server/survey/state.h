@@ -127,7 +127,6 @@ Pbf__Report *report_own(struct node *n, struct arena *arena);
 /* standby.c */
 void standby_start(struct node *n);
 void standby_stop(struct node *n);
-bool standby_is(const struct node *n, uint64_t id);
 /* Notes the lag in a new report. */
 void standby_note_report(struct survey_peer *p, const Pbf__Report *r);
 /* The lag of this member, or of another one, in `arena`; NULL: it is not a

@@ -49,6 +49,8 @@ void node_report_backup(void *node, int64_t revision);
 
 /* standby.c */
 void node_standby_tick(struct node *n);
+/* Whether the member list marks `id` as a standby. */
+bool standby_is(const struct node *n, uint64_t id);
 /* The callback of `api`. */
 bool node_standby_is_cut_off(void *node);
 
