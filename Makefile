@@ -236,6 +236,9 @@ COMMIT ?= $(if $(wildcard .git),$(shell git rev-parse --short=12 HEAD 2>/dev/nul
 $(BUILD)/gen/commit.h: FORCE
 	@mkdir -p $(@D); echo '#define COFRE_COMMIT "$(or $(COMMIT),unknown)"' >$@.$$$$; cmp -s $@.$$$$ $@ && rm $@.$$$$ || mv $@.$$$$ $@
 $(FLAVOURS:%=$(BUILD)/%/node/server/config/version.o): $(BUILD)/gen/commit.h
+# The version is a compiler flag, which the .d files do not record.
+WITH_VERSION := $(shell grep -rl --include='*.c' COFRE_VERSION node client)
+$(foreach f,$(FLAVOURS),$(WITH_VERSION:%.c=$(BUILD)/$(f)/%.o)): VERSION
 
 $(BUILD)/gen/production/files.h: $(addprefix deploy/production/,embed.sh cofre.env settings.env compose.yml manage.sh)
 	@mkdir -p $(@D); $^ >$@
