@@ -72,6 +72,7 @@ last_revision() {
     at "$1" get nothing -w json | jq .header.revision
 }
 
+# bats test_tags=safety
 @test "the same history has the same HashKV as etcd, on each member" {
     [ -n "${THEIRS:-}" ] || skip "no stock etcd"
     local n rev
@@ -150,6 +151,7 @@ held_by() { # name: who runs inside the lock
     cat "$BATS_TEST_TMPDIR/holder" 2>/dev/null | grep -qx "$1"
 }
 
+# bats test_tags=safety
 @test "etcdctl lock: mutual exclusion" {
     local out=$BATS_TEST_TMPDIR first second
     at "$OURS" lock mutex -- sh -c "echo 1 >$out/holder; cat $out/go" \
@@ -205,6 +207,7 @@ larger_than() { # member bytes
     [ "$(size_of "$1")" -gt "$2" ]
 }
 
+# bats test_tags=safety
 @test "defrag frees space during writes and survives a kill" {
     local n before hash writer
     head -c 400000 /dev/urandom | tr '\n' v >"$BATS_TEST_TMPDIR/value"

@@ -97,6 +97,7 @@ resident_kb() {
         raw "$(peer_port)" >/dev/null
 }
 
+# bats test_tags=safety
 @test "a peer of another cluster is refused" {
     local id
     id=$(curl -sfi "$(peer_url 1)/members" | tr -d '\r' |
@@ -173,6 +174,7 @@ refused_with() {
     for text; do has "$(cat "$DIR/1.log")" "$text"; done
 }
 
+# bats test_tags=safety
 @test "a log with a broken record in the middle is refused, not cut" {
     ALONE=1
     local wal at before
@@ -204,6 +206,7 @@ refused_with() {
     is precious "$(cat "$DIR/1.data")"
 }
 
+# bats test_tags=safety
 @test "the data of another cluster are refused with their path" {
     ALONE=1
     [ "$(basename "$COFRE")" != etcd ] || skip "etcd does not"

@@ -96,6 +96,7 @@ status_of() {
     echo "$line"
 }
 
+# bats test_tags=access
 @test "ambiguous requests are refused, and none in their bodies is executed" {
     local port headers
     for port in "$(<"$DIR/1.client")" "$(<"$DIR/proxy.port")"; do

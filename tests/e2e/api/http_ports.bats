@@ -97,6 +97,7 @@ rtt_measured() {
     run ! grep -q handling_seconds <(curl -s "$(node_url 1)/metrics")
 }
 
+# bats test_tags=access
 @test "--listen-metrics-urls: metrics and health, nothing else" {
     local port url path
     port=$(free_port)
@@ -138,6 +139,7 @@ rtt_measured() {
     is 200 "$(status "$(node_url 1)/version")"
 }
 
+# bats test_tags=access
 @test "--cors: listed origins only" {
     cluster_init 1 --cors "http://ok.example:80,https://also.example:443"
     cluster_start
@@ -155,6 +157,7 @@ rtt_measured() {
     is "" "$(header Access-Control-Allow-Origin)"
 }
 
+# bats test_tags=access
 @test "--host-whitelist: other names are refused before anything" {
     cluster_init 1 --host-whitelist "localhost,127.0.0.1"
     cluster_start

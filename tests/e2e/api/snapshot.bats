@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Snapshots in etcd's format.
+# bats file_tags=safety
 load ../helper
 
 setup_file() {

@@ -51,6 +51,7 @@ post() { # PATH JSON [ARG...]
     curl -s "$(node_url 1)/v3/$path" -d "$json" "$@"
 }
 
+# bats test_tags=access
 @test "each kind of access has a line, and none contains a secret" {
     local lease token
     audit_start
@@ -157,6 +158,7 @@ get app/ws
     is 600 "$(stat -c %a "$AUDIT")"
 }
 
+# bats test_tags=access
 @test "text from clients is escaped" {
     audit_start
     ctl put $'a"\\\n\e[31m\x7f\xff' 1
@@ -184,6 +186,7 @@ Auth/RoleAdd null
 KV/Put /b/last" "$(jq -r '"\(.method) \(.keys[0].key)"' "$AUDIT")"
 }
 
+# bats test_tags=access
 @test "without authentication the client's certificate identifies the caller" {
     local url
     new_ca ca

@@ -36,6 +36,7 @@ end_service() {
     wait "$(<"$DIR/service.pid")"
 }
 
+# bats test_tags=safety
 @test "backups are saved, listed, fetched and verified" {
     local name line
     cluster_start
@@ -72,6 +73,7 @@ end_service() {
     is "" "$(ls -A "$DIR/tmp")"
 }
 
+# bats test_tags=access
 @test "a cluster with authentication: the hash needs no password, the keys do" {
     cluster_start
     ctl put /a 1
@@ -89,6 +91,7 @@ end_service() {
     has "$output" "(with --user root it also counts the keys)"
 }
 
+# bats test_tags=safety
 @test "old backups are deleted after the new one is complete" {
     local i
     cluster_start
@@ -121,6 +124,7 @@ make_clock_ahead() { # HOURS
     touch -d "$1 hours" "$TO/$new"
 }
 
+# bats test_tags=safety
 @test "a backup of a clock that was ahead is older than the next one" {
     cluster_start
     ctl put /a 1
@@ -185,6 +189,7 @@ make_clock_ahead() { # HOURS
     is 1 "$(backups | wc -l)"
 }
 
+# bats test_tags=safety
 @test "damaged backups are reported by name" {
     local file sum
     cluster_start
@@ -250,6 +255,7 @@ make_clock_ahead() { # HOURS
     run -128 ctl backup save "$to" --metrics-port 1234
 }
 
+# bats test_tags=safety
 @test "a full disk: no partial backup, and existing ones are kept" {
     cluster_start
     ctl put /a "$(printf 'x%.0s' {1..50000})"

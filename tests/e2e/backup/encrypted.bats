@@ -36,6 +36,7 @@ refuses() { # TEXT WORD...
     is "" "$(find "$DIR" -name '.cofre-tmp-*' -o -name 'out*')"
 }
 
+# bats test_tags=safety
 @test "age and zstd read our files, and we read theirs" {
     local size
     need_age
@@ -72,6 +73,7 @@ has_state() { # VALUE
     grep -aq "$1" "$DIR/state.db"
 }
 
+# bats test_tags=access
 @test "a job needs only the public key; one folder has plain and encrypted files" {
     local file
     need_age
@@ -118,6 +120,7 @@ has_state() { # VALUE
     refuses "post-quantum keys are not supported" backup save "$TO" --encrypt-to "$PUBLIC,age1pq1$(printf 'q%.0s' {1..1950})"
 }
 
+# bats test_tags=safety
 @test "a wrong key, a truncated or a changed file: one line, and no result" {
     local file
     head -c 200000 /dev/urandom | ctl put large
@@ -158,6 +161,7 @@ begin_endless_proof() {
     grep -arq top-secret "$TMPDIR"
 }
 
+# bats test_tags=access
 @test "no plain text remains after SIGKILL" {
     local pid
     mkdir "$DIR/bin"

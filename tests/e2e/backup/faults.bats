@@ -35,6 +35,7 @@ is_same_backup() { # FILE
     cmp "$1" "$(find "$DIR/objects" -name '*.db')"
 }
 
+# bats test_tags=safety
 @test "every kind of failure, in uploads and downloads" {
     put_mb 30
     mock_start faulty=0.2
@@ -68,6 +69,7 @@ is_same_backup() { # FILE
     is "" "$(find "$DIR/uploads" -type f)"
 }
 
+# bats test_tags=safety
 @test "an upload that is completed without a response counts" {
     put_mb 12
     mock_start
@@ -134,6 +136,7 @@ fetch_held() { # WHAT FILE FLAG...
     wait_for 10 test -e "$DIR/held.$1"
 }
 
+# bats test_tags=safety
 @test "a past state, while files of changes are joined" {
     local i revision
     mock_start
@@ -153,6 +156,7 @@ fetch_held() { # WHAT FILE FLAG...
     has "$("$COFRECTL" snapshot status "$DIR/then.db")" ", $revision, 1, "
 }
 
+# bats test_tags=safety
 @test "a follower continues although another one has just replaced the newest changes" {
     local old start
     mock_start
@@ -173,6 +177,7 @@ fetch_held() { # WHAT FILE FLAG...
     run ! grep "A full backup is needed" "$DIR/service.log"
 }
 
+# bats test_tags=safety
 @test "the newest backup is removed after it was listed" {
     local old
     mock_start
@@ -246,6 +251,7 @@ save_slowly() {
     is 3 "$(find "$DIR/objects" -type f | wc -l)"
 }
 
+# bats test_tags=safety
 @test "a failed upload leaves nothing" {
     put_mb 12
     mock_start parts=2
@@ -283,6 +289,7 @@ save_slowly() {
     has "$output" "$DIR/none: No such file"
 }
 
+# bats test_tags=safety
 @test "a store with only version 1 of the listing is read to its end, or the command fails" {
     local i rule
     mock_start

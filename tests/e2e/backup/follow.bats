@@ -47,6 +47,7 @@ hash_of() { # file
     "$COFRECTL" snapshot hashkv "$1" | cut -d, -f1
 }
 
+# bats test_tags=safety
 @test "each revision has the store's hash, with leader and follower killed meanwhile" {
     local i lead last at
     begin 3
@@ -125,6 +126,7 @@ EOF
     is "$(hash_of "$DIR/then.db")" "$(hash_of "$DIR/again/member/store.mdb")"
 }
 
+# bats test_tags=safety
 @test "what was compacted before it came is a gap: a whole backup, and it says so" {
     begin 1
     follow
@@ -148,6 +150,7 @@ EOF
     has "$output" "(revisions 0 to 2)"
 }
 
+# bats test_tags=safety
 @test "another cluster under the same revisions begins a line of its own" {
     local i
     begin 1
@@ -167,6 +170,7 @@ EOF
     has "$(strings "$DIR/reached.db")" last
 }
 
+# bats test_tags=safety
 @test "another cluster, where nothing had changed since the whole backup" {
     local i
     begin 1
@@ -182,6 +186,7 @@ EOF
     wait_for 30 grep "belong to a different cluster" "$DIR/service.log"
 }
 
+# bats test_tags=safety
 @test "the cluster that was restored from the backups goes on with them" {
     begin 1
     ctl put a 1
@@ -206,6 +211,7 @@ EOF
     is 2 "$(find "$TO" -name '*.db' | wc -l)"
 }
 
+# bats test_tags=safety
 @test "an S3 store that was unreachable receives all changes later" {
     need_s3
     begin 1
@@ -269,6 +275,7 @@ EOF
     done
 }
 
+# bats test_tags=safety
 @test "a full disk: the changes are written when there is space" {
     [ "$(id -u)" = 0 ] || skip "needs root"
     begin 1

@@ -48,6 +48,7 @@ values() {
     strings "$DIR/state.db" | grep -oE '(old|new)/[0-9]' | sort -u | xargs
 }
 
+# bats test_tags=safety
 @test "a restore has the last stored second, and its cluster is backed up and proved" {
     local i
     follow --prove
@@ -80,10 +81,12 @@ replace_under_follower() {
     is "old/1 old/2" "$(values)"
 }
 
+# bats test_tags=safety
 @test "the changes of two clusters are not joined" {
     replace_under_follower
 }
 
+# bats test_tags=safety
 @test "the changes of two etcds are not joined" {
     [ -n "${ETCD:-}" ] || skip "no etcd"
     lose
@@ -91,6 +94,7 @@ replace_under_follower() {
     COFRE=$ETCD replace_under_follower
 }
 
+# bats test_tags=safety
 @test "--keep does not delete the last state of a lost cluster, and a restore does not guess" {
     local old new
     ctl put old/1 1
@@ -123,6 +127,7 @@ lacks_permission() {
     grep -aq the-role "$DIR/state.db" && ! grep -aq secret/ "$DIR/state.db"
 }
 
+# bats test_tags=access
 @test "a revoked permission does not return" {
     ctl role add the-role
     ctl role grant-permission the-role read secret/ --prefix
@@ -145,6 +150,7 @@ revert_volume() {
     cluster_start
 }
 
+# bats test_tags=safety
 @test "a revert that undoes only a change of roles begins a history" {
     ctl put a 1
     copy_volume
@@ -156,6 +162,7 @@ revert_volume() {
     run ! grep -aq the-role "$DIR/state.db"
 }
 
+# bats test_tags=safety
 @test "the follower makes a backup after a revert to as many other changes of roles" {
     ctl put a 1
     copy_volume
@@ -168,6 +175,7 @@ revert_volume() {
     wait_for 30 lacks_permission
 }
 
+# bats test_tags=safety
 @test "so does a follower that was not running during that revert" {
     ctl put a 1
     copy_volume
@@ -181,6 +189,7 @@ revert_volume() {
     wait_for 30 lacks_permission
 }
 
+# bats test_tags=safety
 @test "a revert of a restored cluster is not taken for another restore" {
     ctl put old/1 1
     ctl backup save "$TO"
@@ -195,6 +204,7 @@ revert_volume() {
     has "$output" "specify one of them"
 }
 
+# bats test_tags=safety
 @test "a restored cluster keeps its history after more elections than a member remembers" {
     ctl put old/1 1
     ctl backup save "$TO"
@@ -213,6 +223,7 @@ revert_volume() {
     run ! nth_history 3
 }
 
+# bats test_tags=safety
 @test "a backup one revision before a chain of changes is not its base" {
     ctl put old/1 1
     ctl backup save "$TO"
@@ -232,6 +243,7 @@ put_and_delete() {
         {\"request_put\": {\"key\": \"eg==\"}}]}"
 }
 
+# bats test_tags=safety
 @test "a revision that a compaction has thinned out is neither followed nor another cluster's" {
     ctl put old/1 1
     follow
@@ -255,6 +267,7 @@ recover() {
     ctl backup save "$TO"
 }
 
+# bats test_tags=safety
 @test "a forced recovery is preferred only if the history that it continues was" {
     ctl put old/1 1
     await_history_id
@@ -269,6 +282,7 @@ recover() {
     has "$output" "specify one of them"
 }
 
+# bats test_tags=safety
 @test "the bump for a named backup is above all revisions of its directory" {
     local first
     ctl put old/1 1
@@ -295,6 +309,7 @@ health_is() { # PORT STATUS
     wait_for 60 health_is "$port" 200
 }
 
+# bats test_tags=safety
 @test "the backups of cofre 0.1 and those of another cluster are two histories" {
     mkdir "$TO"
     tar -C "$TO" --strip-components=1 -xJf "$ROOT/tests/formats/backups/1.tar.xz"
@@ -305,6 +320,7 @@ health_is() { # PORT STATUS
     has "$output" "Warning: revisions 25 to 56 cannot be restored"
 }
 
+# bats test_tags=safety
 @test "encrypted changes are not joined with those after a reverted volume" {
     local i
     "$COFRECTL" backup keygen "$DIR/key" >"$DIR/public"
@@ -327,6 +343,7 @@ health_is() { # PORT STATUS
     is "new/2 new/3 new/4 old/1" "$(values)"
 }
 
+# bats test_tags=safety
 @test "a forced recovery begins a new history of backups" {
     wait_for 15 has_history 1
     ctl put a 1
@@ -338,6 +355,7 @@ health_is() { # PORT STATUS
     nth_history 2
 }
 
+# bats test_tags=safety
 @test "a forced recovery continues a history whose full backup is older than the cluster's ID" {
     local i
     cluster_stop

@@ -76,6 +76,7 @@ restore_compacted_with_leases() { # PROGRAM
     has "$(ctl lease timetolive "$new")" "granted with TTL(902s)"
 }
 
+# bats test_tags=safety
 @test "a restore has the compaction and the leases of the cluster" {
     restore_compacted_with_leases "$COFRE"
 }
@@ -126,6 +127,7 @@ edit_changes() {
     done
 }
 
+# bats test_tags=safety
 @test "prove fails for a lost change and for the backup of another timeline" {
     local file sum
     cluster_start
@@ -171,6 +173,7 @@ replace_backup_from() { # DIRECTORY
     cp "$1"/*.sha256 "$file.sha256"
 }
 
+# bats test_tags=safety
 @test "prove fails for a backup that lacks a lease" {
     cluster_start
     ctl put a 1
@@ -183,6 +186,7 @@ replace_backup_from() { # DIRECTORY
     has "$output" "is damaged: it is missing 1 of the 1 leases"
 }
 
+# bats test_tags=safety
 @test "prove fails if a file of changes is missing" {
     local revision
     cluster_start
@@ -197,6 +201,7 @@ replace_backup_from() { # DIRECTORY
     has "$output" "a change file after revision 2 is missing"
 }
 
+# bats test_tags=safety
 @test "prove does not change the directory under the follower" {
     cluster_start
     cd "$DIR"
@@ -233,6 +238,7 @@ has_ttl() { # SECONDS
     wait_for 30 has_ttl 120
 }
 
+# bats test_tags=safety
 @test "prove fails for a backup that is compacted further than the cluster was" {
     cluster_start
     for _ in 1 2 3; do ctl put a 1; done
@@ -292,6 +298,7 @@ has_last_state() { # KEY
     ctl backup fetch "$TO" "$DIR/last.db" && grep -qa "$1" "$DIR/last.db"
 }
 
+# bats test_tags=safety
 @test "the job makes a full backup when files that its changes need are gone" {
     cluster_start
     follow

@@ -14,6 +14,7 @@ teardown() {
     cluster_stop
 }
 
+# bats test_tags=safety
 @test "--keep does not delete the last backup of a lost cluster behind cofre's proxy" {
     proxy_start p
     ctl put old 1
@@ -34,6 +35,7 @@ follow_is_refused() {
     wait_for 30 grep 'a proxy with --namespace' "$DIR/service.log"
 }
 
+# bats test_tags=safety
 @test "changes are not followed through cofre's proxy with a namespace" {
     follow_is_refused
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # deploy/init/restore.sh: a new cluster is restored from a backup. The hosts are network
 # namespaces.
+# bats file_tags=safety
 load ../helper
 load ../hosts
 load ../kit

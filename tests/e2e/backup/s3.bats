@@ -21,6 +21,7 @@ put_12_mb() {
     done
 }
 
+# bats test_tags=safety
 @test "saved, listed, kept, fetched and proved" {
     local i name
     cluster_start
@@ -45,6 +46,7 @@ put_12_mb() {
     is "" "$(ls -A "$TMPDIR")"
 }
 
+# bats test_tags=safety
 @test "a large backup is uploaded in parts, and atomically" {
     local i
     cluster_start
@@ -108,6 +110,7 @@ put_12_mb() {
     is 1 "$(ctl backup list "$TO" | wc -l)"
 }
 
+# bats test_tags=safety
 @test "more backups than fit into a page of the list" {
     local i prefix="it's < & >"
     s3_start
@@ -159,6 +162,7 @@ put_12_mb() {
     has "$output" "or create ~/.aws/credentials"
 }
 
+# bats test_tags=access
 @test "errors name the cause and contain no secret" {
     cluster_start
     s3_start

@@ -52,6 +52,7 @@ commands() { # HEADING
     has "$output" "Saved s3://bucket/cofre/cofre-"
 }
 
+# bats test_tags=safety
 @test "a restore into a new cluster, and the errors of old watches" {
     local port
     one_node
@@ -123,6 +124,7 @@ empty_store() { # FILE [COMMAND, while it is full]
     is kept "$(ctl get small --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "a stalled snapshot does not fill the quota, and stays valid" {
     local i fd saver
     cluster_init 1 --quota-backend-bytes 50000000

@@ -121,6 +121,7 @@ probed() { # NUMBER
         done | grep -c ok
 }
 
+# bats test_tags=access
 @test "a secret, with certificates for clients and nodes" {
     local side settings=
     mkdir secret
@@ -149,6 +150,7 @@ probed() { # NUMBER
     [ "$status" != 0 ]
 }
 
+# bats test_tags=access
 @test "with a secret that has no CA, root logs in only to a server with its certificate" {
     local name=t-cofre-0.$DOMAIN directory
     for directory in secret secret/other; do
@@ -168,6 +170,7 @@ probed() { # NUMBER
     has "$output" certificate
 }
 
+# bats test_tags=access
 @test "certificates that the nodes make" {
     render_pod auth.client.secureTransport=true,auth.client.useAutoTLS=true,auth.peer.secureTransport=true,auth.peer.useAutoTLS=true
     run_pods 0 1 2
@@ -175,6 +178,7 @@ probed() { # NUMBER
     is 3 "$(probed 2)"
 }
 
+# bats test_tags=safety
 @test "replicas: new pods join, and only surplus pods leave" {
     render_pod replicas=3
     pods_ask
@@ -203,6 +207,7 @@ was_asked() { # COUNT
     [ "$(grep -c "^FILE:" api.log)" -gt "$1" ]
 }
 
+# bats test_tags=safety
 @test "a pod leaves although the API server is busy at first" {
     local before leaving
     render_pod replicas=3
@@ -220,6 +225,7 @@ was_asked() { # COUNT
     has_voters 2
 }
 
+# bats test_tags=safety
 @test "a pod delays its restart while another one is down" {
     local stopping
     render_pod replicas=3
@@ -255,6 +261,7 @@ users_are_on() {
         grep "user name is empty"
 }
 
+# bats test_tags=access
 @test "a cluster enables authentication without the chart's job" {
     render_pod auth.rbac.create=true,auth.rbac.rootPassword=r00t,replicas=1
     echo ETCDCTL_PASSWORD=r00t >>variables
@@ -274,6 +281,7 @@ users_are_on() {
     wait_for 60 users_are_on
 }
 
+# bats test_tags=safety
 @test "the first pod without data joins the pods of a kubectl scale and forms no second cluster" {
     render_pod replicas=1
     pods_ask
@@ -288,6 +296,7 @@ users_are_on() {
     is 1 "$(in_pod 0 etcdctl get /x --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "a new cluster begins with a backup" {
     render_pod replicas=1
     run_pods 0
@@ -333,6 +342,7 @@ is_backed_up() { # TEXT
     in_pod backup grep -q "$1" /backups/state
 }
 
+# bats test_tags=safety
 @test "all is lost twice; one install restores three pods with users from a claim for one machine" {
     local round values=auth.rbac.create=true,auth.rbac.rootPassword=r00t
     values+=,backup.enabled=true,backup.follow=true,backup.compress=true
@@ -363,6 +373,7 @@ is_backed_up() { # TEXT
     users_are_on
 }
 
+# bats test_tags=safety
 @test "no job restores where the pods can mount the claim, or may have data" {
     local values=startFromSnapshot.enabled=true,startFromSnapshot.existingClaim=c
     local once='"spec": {"accessModes": ["ReadWriteOnce"]}'
@@ -393,6 +404,7 @@ is_backed_up() { # TEXT
     kinds_are 0 0 --is-upgrade
 }
 
+# bats test_tags=safety
 @test "standbyOf: pods join as standbys, stop without waiting, scale down, and stay ready when cut off" {
     local path
     docker run -d --name "$TAG-main" --network "$TAG" --network-alias main -e HostIP=main \

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # The request of a pod to the API server for the number of replicas.
+# bats file_tags=safety
 load ../helper
 load ../api_server
 

@@ -67,6 +67,7 @@ load ../chart
     cmp "$BATS_TEST_TMPDIR/3" "$BATS_TEST_TMPDIR/5"
 }
 
+# bats test_tags=access
 @test "the nodes are hardened, and start together" {
     local all
     all=$(render)
@@ -89,6 +90,7 @@ load ../chart
     [ "$seconds" -gt 864000 ]
 }
 
+# bats test_tags=access
 @test "a Prometheus reads the metrics through a closed network policy" {
     local all closed=networkPolicy.enabled=true,networkPolicy.allowExternal=false
     for setting in metrics.enabled metrics.serviceMonitor.enabled; do
@@ -122,6 +124,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     render --set "auth.$side.secureTransport=true$list"
 }
 
+# bats test_tags=access
 @test "TLS: a secret of the names that Bitnami's chart has, or none at all" {
     local all
     all=$(tls client existingSecret=web enableAuthentication=true \
@@ -152,6 +155,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$(tls peer useAutoTLS=true)" "- --peer-auto-tls"
 }
 
+# bats test_tags=access
 @test "TLS: every pod that has the root password verifies the server, even without caFilename" {
     objects --set auth.client.secureTransport=true,auth.client.existingSecret=s,backup.enabled=true \
         --set auth.client.certFilename=tls.crt,auth.rbac.create=true,auth.rbac.existingSecret=root |
@@ -160,6 +164,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
             all(.ETCDCTL_CACERT == "/certificates/client/tls.crt" and .ETCDCTL_INSECURE_SKIP_TLS_VERIFY == null)' | grep -x true
 }
 
+# bats test_tags=access
 @test "allowed peer names and a file of users take effect, or fail" {
     has "$(tls peer existingSecret=s enableAuthentication=true allowedHostname=n)" "- --peer-cert-allowed-hostname=n"
     run ! tls peer existingSecret=s allowedHostname=n
@@ -171,6 +176,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$(objects --set auth.rbac.usersSecret=users 2>&1)" "usersSecret requires"
 }
 
+# bats test_tags=access
 @test "only memberCertAuth makes the peer certificate root, and then no pod logs in" {
     local side values=auth.rbac.create=true,auth.rbac.rootPassword=p,backup.enabled=true,defrag.enabled=true
     values+=,auth.peer.allowedHostname=n,auth.peer.certFilename=peer.pem,auth.client.crlFilename=crl
@@ -202,6 +208,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     is 3 "$(render | grep -c "httpGet: .*port: client }")"
 }
 
+# bats test_tags=access
 @test "TLS: settings without effect are refused" {
     refuses "requires auth.client.existingSecret" auth.client.secureTransport=true
     refuses "set auth.peer.secureTransport" auth.peer.existingSecret=x
@@ -246,6 +253,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     refuses "networkPolicy.enabled has no effect" hostNetwork=true,networkPolicy.enabled=true
 }
 
+# bats test_tags=access
 @test "the nodes and the backup job get the CA for S3, and nothing else from its Secret" {
     objects --set backup.enabled=true,backup.to=s3://b/p,s3.caSecret=store,s3.caFilename=root.pem |
         jq -e '[.. | objects | select(.containers) |

@@ -100,6 +100,7 @@ synonyms() {
     done < <(synonyms)
 }
 
+# bats test_tags=access
 @test "users and tokens that are switched off by Bitnami's names" {
     is "$(render | md5sum)" "$(render --set \
         auth.token.enabled=false,auth.token.type=jwt,auth.rbac.allowNoneAuthentication=true |
@@ -200,6 +201,7 @@ teardown() {
     [ ! -e "$BATS_TEST_TMPDIR/objects.pid" ] || kill "$(<"$BATS_TEST_TMPDIR/objects.pid")"
 }
 
+# bats test_tags=access
 @test "an upgrade turns TLS between the nodes off only with auth.peer.allowPlaintext" {
     local tls=auth.peer.secureTransport=true,auth.peer.useAutoTLS=true
     cd "$BATS_TEST_TMPDIR"
@@ -213,6 +215,7 @@ teardown() {
     run ! grep PLAINTEXT <<<"$output"
 }
 
+# bats test_tags=access
 @test "without lookup, only auth.peer.allowPlaintext lets the nodes turn TLS off" {
     run -0 render
     run ! grep PLAINTEXT <<<"$output"
@@ -223,6 +226,7 @@ teardown() {
     has "$(render --dry-run=server)" ETCD_PEER_ALLOW_PLAINTEXT
 }
 
+# bats test_tags=safety
 @test "without lookup, a scale-down deletes no volumes" {
     local policy=persistentVolumeClaimRetentionPolicy
     policy=$policy.enabled=true,$policy.whenScaled=Delete
@@ -264,6 +268,7 @@ teardown() {
     refuses "both specify a backup destination" backup.to=s3://b,backup.existingClaim=c
 }
 
+# bats test_tags=access
 @test "a copy of Bitnami's values counts as unset, except the missing password" {
     # What its values.yaml has for each setting that this chart does not have, or has another
     # default for.

@@ -36,6 +36,7 @@ restart_with_new_list() {
     restart_with_new_list
 }
 
+# bats test_tags=safety
 @test "a member at the address of a missing one gets the requests of the others there" {
     local i id lease
     cluster_init 3 --initial-cluster-state auto
@@ -88,6 +89,7 @@ start_third() {
     is removed "$(phase_of 3)"
 }
 
+# bats test_tags=safety
 @test "a host whose first start has left only an empty log joins with another list of hosts" {
     local i
     cluster_init 2 --initial-cluster-state auto
@@ -190,6 +192,7 @@ start_all_on_second_urls() {
     wait_for 60 grep -q 'this member has been replaced successfully' "$DIR/3.log"
 }
 
+# bats test_tags=safety
 @test "while only the second peer URLs work, a member that has lost its data does not bootstrap again" {
     start_all_on_second_urls
     node_kill 3

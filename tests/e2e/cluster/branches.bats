@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Members whose data has diverged after reverted volumes and removals. No acknowledged write may
 # disappear silently. `make life` tries such faults at random.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

@@ -42,6 +42,7 @@ caught_up() { # member
     for i in $(members); do wait_for 15 same_contents "$i" "$1"; done
 }
 
+# bats test_tags=safety
 @test "a restarted member catches up from the log" {
     local member
     cluster_init 3
@@ -66,6 +67,7 @@ sum_of() { # member metric: over all labels
         END { print n + 0 }'
 }
 
+# bats test_tags=safety
 @test "a member behind the leader's log receives a snapshot" {
     local member
     cluster_init 3 --snapshot-count=100 --snapshot-catchup-entries=10
@@ -146,6 +148,7 @@ sent_at_least() { # member count
     [ "$(sendings "$1" | wc -l)" -ge "$2" ]
 }
 
+# bats test_tags=safety
 @test "a member with a full disk rejects the snapshot, is retried with backoff, and recovers" {
     local member lead room at
     [ "$(id -u)" = 0 ] || skip "mounting takes root"

@@ -191,6 +191,7 @@ renew_all() { # member
 
 # A lease that expires at the old leader while this one loses its leadership must not be
 # revoked by the next leader, which has renewed it.
+# bats test_tags=safety
 @test "a lease that is kept at the next leader is not ended by the last" {
     local lead other id timer
     lead=$(leader_by 1)

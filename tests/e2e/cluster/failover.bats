@@ -56,7 +56,7 @@ verify_acked() {
     done
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "the leader is killed under writes: resumed within 3 s, nothing lost" {
     local lead t
     writers_start
@@ -74,7 +74,7 @@ verify_acked() {
     for i in $(members); do wait_for 10 same_contents 1 "$i"; done
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "all members are killed under writes and come back by themselves" {
     local i
     writers_start
@@ -125,6 +125,7 @@ verify_acked() {
     ctl put /after handover
 }
 
+# bats test_tags=safety
 @test "two of three members down: serializable reads work, writes fail" {
     ctl put /kept yes
     node_stop 2

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Data directories that are missing, older or of another founding never make one cluster with
 # different data. `make life` tries such faults at random.
+# bats file_tags=safety
 load ../helper
 
 teardown() {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Members that a forced recovery has left behind: they stop, and report the writes that it lacks.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

@@ -10,6 +10,7 @@ teardown() {
     cluster_stop
 }
 
+# bats test_tags=safety
 @test "1 -> 3 -> 5 -> 3 -> 1 under writes: nothing acknowledged is lost" {
     local i
     start_cluster 1
@@ -35,7 +36,7 @@ teardown() {
     nothing_lost
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "a member whose data was deleted is replaced" {
     start_cluster 3
     writer_start
@@ -138,6 +139,7 @@ teardown() {
     is "$before" "$(ctl member list)"
 }
 
+# bats test_tags=safety
 @test "a member restored from a snapshot sends a snapshot to the next one" {
     start_cluster 1 --snapshot-catchup-entries=10
     for n in $(seq 1 60); do ctl put "/k$n" "$n" >/dev/null; done
@@ -163,6 +165,7 @@ teardown() {
     members_agree
 }
 
+# bats test_tags=safety
 @test "the leader itself is removed; a removed member does not come back" {
     local lead
     start_cluster 3
@@ -184,6 +187,7 @@ teardown() {
     run -1 ctl member remove 4711
 }
 
+# bats test_tags=safety
 @test "concurrent member changes are serialized" {
     local n m port=1000
     start_cluster 3 --max-learners=20
@@ -299,6 +303,7 @@ words() { # client member args...
     has "$(cat "$DIR/2.log")" "cannot fetch cluster info from peer urls"
 }
 
+# bats test_tags=safety
 @test "--force-new-cluster continues with one of three members and all its data" {
     start_cluster 3
     writer_start
@@ -423,6 +428,7 @@ has_no_leader() { # member
 }
 
 # Without a leader it receives no entries.
+# bats test_tags=safety
 @test "a member that has not caught up does not serve reads from its empty store" {
     start_cluster 3
     ctl put a b
@@ -443,6 +449,7 @@ has_no_leader() { # member
 
 # The majority would otherwise be computed from the old configuration, with the removed
 # member.
+# bats test_tags=safety
 @test "a removed member runs until its removal is durable on a majority" {
     local lead other
     start_cluster 3

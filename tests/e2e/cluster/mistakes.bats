@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Plausible mistakes of an operator must not take a healthy cluster down.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A forced recovery: when cofre-recover allows it, and how the recovered node continues.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

@@ -15,6 +15,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
         --initial-advertise-peer-urls "$(peer_url "$2")" "${@:3}"
 }
 
+# bats test_tags=safety
 @test "an old member does not join those that etcdutl has restored" {
     has_peer ETCDUTL || skip "no etcdutl"
     local i
@@ -36,6 +37,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     wait_for 30 reports 1 separate_cluster
 }
 
+# bats test_tags=safety
 @test "a member that etcdutl has restored from a later snapshot than the others reports that" {
     has_peer ETCDUTL || skip "no etcdutl"
     local i
@@ -54,6 +56,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     wait_for 60 grep -q 'contains writes that the cluster does not have.*revisions 3 to 3' "$DIR/3.log"
 }
 
+# bats test_tags=safety
 @test "a member that etcdutl has restored from an earlier snapshot than the others reports no loss" {
     has_peer ETCDUTL || skip "no etcdutl"
     local i bump=(--bump-revision 1000 --mark-compacted)
@@ -73,6 +76,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     run ! grep 'previous data contains writes' "$DIR/3.log"
 }
 
+# bats test_tags=safety
 @test "snapshots of one revision with different roles are not taken for the same" {
     local i
     cluster_init 3
@@ -90,6 +94,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     wait_for 60 eval 'ctl_on 3 role list | grep newer'
 }
 
+# bats test_tags=access
 @test "a member that is restored from before auth enable does not serve without a login" {
     local i
     cluster_init 3
@@ -110,6 +115,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     run ! ctl_on 3 get secret
 }
 
+# bats test_tags=safety
 @test "a mixed cluster is restored by each member's own tool" {
     has_peer ETCD && has_peer ETCDUTL || skip "no etcd"
     local i
@@ -130,6 +136,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     run ! grep -q '"error".*contains writes that the cluster does not have' "$DIR/3.log"
 }
 
+# bats test_tags=safety
 @test "a host that is restored alone is reported, although the cluster began with it" {
     local all
     cluster_init 2 --initial-cluster-state auto

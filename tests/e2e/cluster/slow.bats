@@ -59,6 +59,7 @@ tolerates() { # NUMBER FAILURES
     is "$2" "$(curl -s "$(node_url "$1")/v3/findings/list" -d '{}' | jq '.tolerated_failures // 0')"
 }
 
+# bats test_tags=safety
 @test "a member whose disk hangs serves its clients, counts as failed, and loses nothing in a crash" {
     local i slow
     start_on_slow_disks
@@ -141,6 +142,7 @@ is_missing() { # NUMBER KEY [FLAG...]
     keys=$(ctl_on "$1" get "${@:2}" --keys-only) && [ -z "$keys" ]
 }
 
+# bats test_tags=access
 @test "a user's revocation takes effect through a member that waits for its log" {
     local slow fast lease token id url
     start_on_slow_disks

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A member must not act on what it knew a while ago.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

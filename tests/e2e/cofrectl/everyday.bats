@@ -125,6 +125,7 @@ time.sleep(600)'
     has "$output" "--at and --raw are not supported"
 }
 
+# bats test_tags=safety
 @test "an exported prefix is imported byte for byte, in another cluster as well" {
     head -c 3000 /dev/urandom | "$COFRECTL" put 'bytes/a b'
     printf 'one\r\n  two\n\n' | "$COFRECTL" put bytes/lines
@@ -140,6 +141,7 @@ time.sleep(600)'
     is "0 new, 0 changed, 0 deleted" "$("$COFRECTL" diff text/ json/)"
 }
 
+# bats test_tags=safety
 @test "an edit is refused if the key has changed meanwhile, and the text is kept" {
     "$COFRECTL" put shared 1
     EDITOR="$COFRECTL put shared 2 >/dev/null; echo mine >" run "$COFRECTL" edit shared
@@ -150,6 +152,7 @@ time.sleep(600)'
     has "$output" "so nothing was changed"
 }
 
+# bats test_tags=safety
 @test "an import deletes nothing after a failed or relative export, and can be undone" {
     "$COFRECTL" put keep/a 1
     "$COFRECTL" put keep/b 2
@@ -167,6 +170,7 @@ time.sleep(600)'
     has "$output" "only the changes under the prefix"
 }
 
+# bats test_tags=safety
 @test "an export that fails after its first keys is no valid file" {
     head -c 100000 /dev/zero | tr '\0' x | "$COFRECTL" put partial/a
     printf '\377' | "$COFRECTL" put partial/b
@@ -228,6 +232,7 @@ time.sleep(600)'
     has "$output" "context deadline exceeded"
 }
 
+# bats test_tags=safety
 @test "mv is atomic up to the limit of a transaction, and moves more in several" {
     seq -f 'few/%03g: x' 126 | "$COFRECTL" import - >/dev/null
     is "126 keys moved" "$("$COFRECTL" mv few/ many/)"
@@ -262,6 +267,7 @@ time.sleep(600)'
     run -7 "$COFRECTL" get up/1 --fail
 }
 
+# bats test_tags=access
 @test "a context supplies what flags and variables leave open, from a private file" {
     local file=$XDG_CONFIG_HOME/cofre/contexts.yaml
     flags_of() { "$COFRECTL" --debug --command-timeout 1ms get a "$@" 2>&1 | grep -E '^ETCDCTL_(CACERT|ENDPOINTS|PASSWORD|USER)=' | xargs; }

@@ -11,7 +11,7 @@ init() {
     "$COFRECTL" init --dir . "$@"
 }
 
-# bats test_tags=first
+# bats test_tags=first,access
 @test "hosts get no secret of the operator, and other users can read nothing" {
     run -1 grep -rF -e "$(<operator/root.password)" -e AGE-SECRET -e "$(sed -n 3p operator/ca.key)" c.example
     is "" "$(find . -mindepth 1 -type d -perm /077)"
@@ -19,6 +19,7 @@ init() {
     has "$(COFRE_CONTEXTS=operator/context.yaml "$COFRECTL" context list)" "https://[2001:db8::2]:2379"
 }
 
+# bats test_tags=access
 @test "later runs keep all keys and settings" {
     local step
     find . -type f \( -name '*.key' -o -name '*.password' -o -name '*.pub' \) -exec sha256sum {} + >sums
@@ -38,6 +39,7 @@ init() {
     grep -x ETCD_LOG_LEVEL=warn d.example/cofre.env
 }
 
+# bats test_tags=access
 @test "a removal also revokes the certificate from before a renewal" {
     local file
     cp 192.0.2.1/node.pem first.pem
@@ -76,6 +78,7 @@ init() {
     is $'A=1\nB="export 2"\nexported=3' "$(tail -n 3 c.example/cofre.env)"
 }
 
+# bats test_tags=access
 @test "only revocations and rotations make a copy outdated" {
     local step
     init d.example

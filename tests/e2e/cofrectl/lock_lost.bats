@@ -36,6 +36,7 @@ lost() {
         "Error: the lock was lost while the command was running ($1)"
 }
 
+# bats test_tags=safety
 @test "the lock's key is deleted while the command runs" {
     holds /l
     ctl del "$(<"$OUT/key")"
@@ -43,6 +44,7 @@ lost() {
     is "found 0 leases" "$(ctl lease list)"
 }
 
+# bats test_tags=safety
 @test "the lease expires while the server is unreachable" {
     holds /l
     node_signal 1 STOP

@@ -43,6 +43,7 @@ ends() { # pid status
     is "$2" "$status"
 }
 
+# bats test_tags=safety
 @test "lock: mutual exclusion, and release by a signal" {
     local first second
     keep a lock /l

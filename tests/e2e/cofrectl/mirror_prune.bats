@@ -55,6 +55,7 @@ restart_with_prune() {
     rejects 'the destination is the same cluster' 1 --prefix a/
 }
 
+# bats test_tags=safety
 @test "only --prune deletes stale keys, only under the prefix, and the mirror continues" {
     restart_with_prune
 }
@@ -64,6 +65,7 @@ restart_with_prune() {
     COFRE=$ETCD restart_with_prune
 }
 
+# bats test_tags=safety
 @test "--dest-prefix and --no-dest-prefix choose what is pruned" {
     clusters_start
     put_keys 1 a/1
@@ -75,6 +77,7 @@ restart_with_prune() {
     has_keys 2 1
 }
 
+# bats test_tags=safety
 @test "keys that the mirror never copies are kept" {
     clusters_start
     put_keys 2 b/ b/cofre/hooks/x b/stale cofre/hooks/x
@@ -107,6 +110,7 @@ keys_checksum() { # MEMBER
     is "$(keys_checksum 1)" "$(keys_checksum 2)"
 }
 
+# bats test_tags=safety
 @test "--rev and overlapping prefixes in one cluster are rejected before any write" {
     clusters_start
     put_keys 1 a/1 a/b/2 c/stale
@@ -158,6 +162,7 @@ with_users() {
     is 'a/1 b' "$(ctl_on 2 --user root:pw get '' --prefix --keys-only | xargs)"
 }
 
+# bats test_tags=access
 @test "users need permissions only for the prefix, and must be able to read the destination" {
     with_users
 }

@@ -60,7 +60,7 @@ was_taken_back() {
     is "apple 6" "$(ctl get apple | paste -sd' ')"
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "undo: preview, execution, and undo of the undo" {
     cluster_init 1
     cluster_start
@@ -216,6 +216,7 @@ says_bounds() { # member
     refused "undo requires a key" ctl undo --at 5
 }
 
+# bats test_tags=access
 @test "users need the rights that reading and writing take" {
     cluster_init 1 --bcrypt-cost 4
     cluster_start
@@ -258,6 +259,7 @@ write_beside() { # FIRST STEP
     done
 }
 
+# bats test_tags=safety
 @test "concurrent writes are kept" {
     cluster_init 3
     cluster_start
@@ -299,6 +301,7 @@ some_are_back() {
     [ "$(count_keys big/0000)" -gt 0 ]
 }
 
+# bats test_tags=safety
 @test "a server that ends half-way: the output lists both parts, and a second run completes it" {
     cluster_init 1
     cluster_start

@@ -95,16 +95,18 @@ there_and_back() {
     is "$(hash_of 1)" "$(hash_of 2)"
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "ours to ours: three members, the same hash" {
     there_and_back "$COFRE" "$COFRE" "$COFRECTL"
 }
 
+# bats test_tags=safety
 @test "etcd to ours" {
     [ -n "${ETCD:-}" ] || skip "no stock etcd"
     there_and_back "$ETCD" "$COFRE" "$UTL"
 }
 
+# bats test_tags=safety
 @test "ours to etcd, restored by its own etcdutl" {
     [ -n "${ETCD:-}" ] && [ -n "$ETCDUTL" ] || skip "no stock etcd"
     there_and_back "$COFRE" "$ETCD" "$ETCDUTL"
@@ -127,6 +129,7 @@ there_and_back() {
     is "$before" "$(hash_of 1)"
 }
 
+# bats test_tags=safety
 @test "a bumped revision: the same result from both tools" {
     [ -n "${ETCD:-}" ] && [ -n "$ETCDUTL" ] || skip "no stock etcd"
     local file=$BATS_TEST_TMPDIR/image raised
@@ -175,6 +178,7 @@ there_and_back() {
     is "$("$ETCDUTL" version | tail -n1)" "$("$UTL" version | tail -n1)"
 }
 
+# bats test_tags=safety
 @test "a failed restore leaves no files" {
     local file=$BATS_TEST_TMPDIR/image dir=$BATS_TEST_TMPDIR/d
     cluster_init 1

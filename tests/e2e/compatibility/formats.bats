@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# bats file_tags=first
+# bats file_tags=first,safety
 # Opens a data directory of each released format, and one of each etcd version from 3.4 on. The
 # samples were made by tests/formats/make.sh and make_restored.sh.
 load ../helper

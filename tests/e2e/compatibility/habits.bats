@@ -83,6 +83,7 @@ send_lines() { # TEXT
     exec 5>&-
 }
 
+# bats test_tags=access
 @test "a request with bare line feeds is served, and nothing after it on that connection" {
     local hidden='PUT /kv/hidden HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n'
     trap '' PIPE
@@ -122,6 +123,7 @@ root_works() { # PASSWORD
     ctl --user "root:$1" user list
 }
 
+# bats test_tags=access
 @test "a file in the data directory resets the password of root, once" {
     local file
     cluster_init 3 --bcrypt-cost 4

@@ -120,10 +120,12 @@ mixed_cluster_grows() { # FLAG...: of every member
     hashes_agree
 }
 
+# bats test_tags=safety
 @test "a cofre joins an etcd as learner, catches up, votes and leads" {
     mixed_cluster_grows
 }
 
+# bats test_tags=access
 @test "over TLS, too, each with a certificate that the others check" {
     (
         cd "$BATS_TEST_TMPDIR" || exit
@@ -150,6 +152,7 @@ three_etcds_and_a_cofre() {
 
 # After a restart an etcd has its member list in any order until the next
 # change, also in its snapshots.
+# bats test_tags=safety
 @test "a cofre receives a snapshot from restarted etcds" {
     three_etcds_and_a_cofre
     for i in 1 2 3; do
@@ -173,6 +176,7 @@ is_mended() { # member
 }
 
 # Etcds do not support the request for a snapshot.
+# bats test_tags=safety
 @test "a cofre among etcds replaces its damaged store" {
     three_etcds_and_a_cofre
     ctl_on 4 endpoint hashkv # flushes the store
@@ -187,6 +191,7 @@ is_mended() { # member
     leads 4
 }
 
+# bats test_tags=safety
 @test "a name that only etcd could store is not proposed" {
     local name
     printf -v name '%0512d' 0
@@ -222,6 +227,7 @@ is_mended() { # member
     run ! grep 'switched to witness' "$DIR/4.log"
 }
 
+# bats test_tags=safety
 @test "an etcd joins a cofre as learner, catches up, votes and leads" {
     start_cluster 1 --snapshot-catchup-entries 10
     fill /a/
@@ -302,6 +308,7 @@ move_to() { # program numbers...
     done
 }
 
+# bats test_tags=safety
 @test "3 etcd -> 3 cofre -> 3 etcd under writes, a watch and a lease" {
     local lease i
     PROGRAM=$ETCD start_cluster 3

@@ -37,6 +37,7 @@ restart_as() { # member PROGRAM
     wait_for 60 node_healthy "$1"
 }
 
+# bats test_tags=safety
 @test "an upgraded member keeps its format, even when it receives a snapshot" {
     need_release
     PROGRAM=$old/cofre start_cluster 3 --snapshot-count 10 --snapshot-catchup-entries 5
@@ -53,6 +54,7 @@ restart_as() { # member PROGRAM
     members_agree
 }
 
+# bats test_tags=safety
 @test "a converted cluster is downgraded by replacing one member after the other" {
     local i sum
     need_release
@@ -89,6 +91,7 @@ restore_with() { # COFRECTL
         --initial-cluster "$(<"$DIR/initial")" --initial-advertise-peer-urls "$(peer_url 1)"
 }
 
+# bats test_tags=safety
 @test "a single node is downgraded by a snapshot" {
     local sum
     need_release

@@ -17,6 +17,7 @@ teardown() {
     cluster_stop
 }
 
+# bats test_tags=safety
 @test "members are upgraded one after the other under writes" {
     local i
     PROGRAM=$folder/cofre start_cluster 3 --snapshot-count 50
@@ -39,6 +40,7 @@ teardown() {
     is "of the old release" "$(ctl get first --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "members return to the first release one after the other, under writes" {
     local i
     PROGRAM=$folder/cofre start_cluster 3 --snapshot-count 50
@@ -64,6 +66,7 @@ teardown() {
     members_agree
 }
 
+# bats test_tags=access
 @test "the first user is refused until the last member can apply it" {
     local i
     PROGRAM=$folder/cofre start_cluster 3

@@ -56,6 +56,7 @@ backups_have() { # COFRECTL KEY
     "$1" backup fetch "$DIR/backups" "$DIR/state.db" --identity "$DIR/key" && grep -qa "$2" "$DIR/state.db"
 }
 
+# bats test_tags=safety
 @test "three members are upgraded and downgraded, and their backups continue" {
     local id
     PROGRAM=$folder/cofre start_cluster 3 --initial-cluster-state auto
@@ -77,6 +78,7 @@ backups_have() { # COFRECTL KEY
     ends_in_order
 }
 
+# bats test_tags=safety
 @test "a pair keeps its witness through the upgrade, and survives a failure" {
     local i first
     PROGRAM=$folder/cofre start_cluster 2 --witness "$BATS_TEST_TMPDIR/share"
@@ -92,6 +94,7 @@ backups_have() { # COFRECTL KEY
     ends_in_order
 }
 
+# bats test_tags=safety
 @test "backups that a downgraded job has split are joined by the next upgrade" {
     local job
     start_cluster 1

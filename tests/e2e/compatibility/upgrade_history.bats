@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A rolling upgrade from the last release without the identity of a history, under writes.
+# bats file_tags=safety
 load ../helper
 load ../members
 load ../witness

@@ -79,6 +79,7 @@ teardown() {
     wait_for 10 page_has "Modified at revision"
 }
 
+# bats test_tags=access
 @test "keys and values are escaped as text" {
     local evil='<img src=x onerror=document.title="caught">' view
     ctl put "evil/$evil" "<script>document.title='caught'</script>$evil"
@@ -365,6 +366,7 @@ teardown() {
     keep_picture watch
 }
 
+# bats test_tags=access
 @test "users see and do what their roles allow" {
     cluster_init 1 --bcrypt-cost 4 --ui write
     cluster_start
@@ -431,6 +433,7 @@ teardown() {
     is 0 "$(js 'return sessionStorage.length')"
 }
 
+# bats test_tags=access
 @test "without the flag the page is read-only; --ui off" {
     cluster_init 1
     cluster_start

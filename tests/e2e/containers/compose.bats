@@ -124,6 +124,7 @@ single_puts() { # prefix count
     is 1 "$(ctl get /first --print-value-only)"
 }
 
+# bats test_tags=access
 @test "the nodes run without privileges" {
     local i
     for i in 1 2 3; do
@@ -212,6 +213,7 @@ has_lost() { # number of-number
     has "$(docker logs "$(container "$member")" 2>&1)" "applied snapshot"
 }
 
+# bats test_tags=safety
 @test "all containers killed at once come back with what they had" {
     local i
     wait_for 10 ctl put /killed 1
@@ -222,7 +224,7 @@ has_lost() { # number of-number
     is 350 "$(ctl get /many/ --prefix --keys-only | grep -c .)"
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "make down keeps the data, make up finds them" {
     wait_for 10 ctl put /down 1
     COFRE_UP=compose "$ROOT/deploy/up.sh" down
@@ -250,7 +252,7 @@ has_lost() { # number of-number
     has "$output" "ETCDCTL_USER=root:PASSWORD in .env"
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "make clean-data removes the volumes, except that of the backups" {
     COFRE_UP=compose "$ROOT/deploy/up.sh" clean-data
     docker volume rm "${TAG}_backups"

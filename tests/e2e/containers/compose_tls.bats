@@ -74,6 +74,7 @@ peer_port() { # CERTIFICATE
         --cert "$1.pem" --key "$1.key" https://etcd2:2380/version
 }
 
+# bats test_tags=access
 @test "three nodes with TLS, started by one command" {
     start
     wait_for 30 has_lines 3 "started.*https://etcd[23]\?:2380" \
@@ -97,6 +98,7 @@ peer_port() { # CERTIFICATE
         /certificates/root.key | tr -d '\r' | xargs)"
 }
 
+# bats test_tags=access
 @test "clients need a certificate if configured; existing certificates are kept" {
     local before
     files ca.pem root.pem root.key node.pem

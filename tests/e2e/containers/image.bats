@@ -65,6 +65,7 @@ answers() { # container
     is 0 "$(docker inspect -f '{{.State.ExitCode}}' "$NAME")"
 }
 
+# bats test_tags=safety
 @test "a named volume at the path that users of etcd's image mount" {
     for dir in /etcd-data /var/lib/etcd; do
         docker run -d --name "$NAME" -v "$NAME-v:$dir" "$COFRE_IMAGE" \
@@ -75,6 +76,7 @@ answers() { # container
     done
 }
 
+# bats test_tags=safety
 @test "on a volume that an etcd has filled, as root" {
     tar -C "$DIR" -xJf "$ROOT/tests/formats/etcd-3.5.tar.xz"
     chown -R 0:0 "$DIR/data"

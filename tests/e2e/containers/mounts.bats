@@ -56,6 +56,7 @@ owner() {
     stat -c %u:%g "$1"
 }
 
+# bats test_tags=access
 @test "a bind mount owned by root changes its owner, and the node drops root" {
     echo mine >"$DATA/readme"
     start -v "$DATA:/etcd" "$COFRE_IMAGE" /usr/local/bin/etcd --data-dir /etcd

@@ -41,6 +41,7 @@ voters() { # SERVICE
         has_lines 3 "is healthy" docker exec "$one" etcdctl endpoint health --cluster
 }
 
+# bats test_tags=safety
 @test "a container that is removed: the next one goes on with its data" {
     FILE=cofre-scale
     local before

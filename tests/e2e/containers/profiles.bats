@@ -36,6 +36,7 @@ said() { # TEXT
     is "cofre1 cofre2 cofre3" "$(compose config --services | sort | xargs)"
 }
 
+# bats test_tags=safety
 @test "backup: on a volume, proved, and there after a restart" {
     local list
     compose --profile backup up -d --no-build
@@ -89,6 +90,7 @@ is_backed_up() { # TEXT
     compose --profile backup exec -T backup grep -q "$1" /var/lib/cofre/state
 }
 
+# bats test_tags=safety
 @test "all data are lost twice: the manual's commands restore them, and backups go on" {
     local round key=$BATS_TEST_TMPDIR/backup.key
     export BACKUP_COMPRESS=true BACKUP_ENCRYPT_TO COFRE_RESTORE_IDENTITY

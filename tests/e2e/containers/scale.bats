@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Scaling of a cluster in containers: 1 -> 3 -> 5 -> 3 -> 1 nodes, under writes.
+# bats file_tags=safety
 load ../helper
 load ../docker
 

@@ -69,6 +69,7 @@ endpoint() { # NUMBER
     docker port "$(container "$1")" 2379/tcp
 }
 
+# bats test_tags=safety
 @test "1 -> 3 -> 5 -> 3 -> 1 by --scale: no write is lost" {
     scale 1
     wait_for 30 on 1 etcdctl put /first 1
@@ -91,6 +92,7 @@ endpoint() { # NUMBER
     on 1 sh -c 'sed -i s/removed/normal/ /var/lib/cofre/cofre-*/member/state'
 }
 
+# bats test_tags=safety
 @test "three at once, down and up: the nodes find their data" {
     scale 3
     wait_for 90 voters 3
@@ -102,6 +104,7 @@ endpoint() { # NUMBER
     for i in 1 2 3; do wait_for 30 value "$i" /first 1; done
 }
 
+# bats test_tags=safety
 @test "a container that is removed: the next one goes on with its data" {
     local before
     before=$(any member list | cut -d, -f1 | sort)
@@ -119,6 +122,7 @@ has_second() { # CONTAINER
         --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "a node's folder is lost" {
     local folder
     folder=$(on 2 sh -c 'tr "\0" "\n" </proc/1/cmdline | sed -n "s/--data-dir=//p"')
@@ -129,6 +133,7 @@ has_second() { # CONTAINER
     wait_for 60 voters 3
 }
 
+# bats test_tags=safety
 @test "all data are lost: one new cluster is formed" {
     compose down -v -t 1
     compose up -d --no-build
@@ -139,6 +144,7 @@ has_second() { # CONTAINER
     run ! grep "a different node list" "$BATS_TEST_TMPDIR/log"
 }
 
+# bats test_tags=safety
 @test "two of five are left: the one with the longer log continues" {
     local i
     is OK "$(any put /early 1)"

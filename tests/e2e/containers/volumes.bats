@@ -35,6 +35,7 @@ ctl() {
     docker exec "$NAME" etcdctl --command-timeout=30s "$@"
 }
 
+# bats test_tags=safety
 @test "a new container finds the data of the previous one" {
     local place
     for place in /bitnami/etcd /bitnami/etcd/data /etcd-data /var/lib/etcd; do
@@ -55,6 +56,7 @@ ctl() {
     wait_for 15 curl -sfk "https://$(docker port "$NAME" 2379/tcp)/health"
 }
 
+# bats test_tags=safety
 @test "the data of an etcd" {
     mkdir "$DIR/etcd"
     tar -C "$DIR/etcd" -xJf "$ROOT/tests/formats/etcd-3.5.tar.xz"
@@ -63,6 +65,7 @@ ctl() {
     is "only in the log 9" "$(ctl get b/9 --print-value-only)"
 }
 
+# bats test_tags=access
 @test "the password that other images take from the environment" {
     docker run -d --name "$NAME" -e 'ETCD_ROOT_PASSWORD=a "b" $c' "$COFRE_IMAGE"
     users_are_on() { has "$(ctl get /kept 2>&1)" "user name is empty"; }
@@ -72,6 +75,7 @@ ctl() {
     run ! grep -v '^{' <<<"$(docker logs "$NAME" 2>&1)"
 }
 
+# bats test_tags=safety
 @test "a volume of the image's own folder, and data that are there, come first" {
     node -v "$NAME-v:/var/lib/cofre" -v "$NAME-w:/etcd-data"
     ctl put /kept 1

@@ -191,6 +191,7 @@ refuses() { # TEXT FLAG...
     "$COFRECTL" --command-timeout=1s "${@:2}" get k 2>&1 | grep -qF "$1"
 }
 
+# bats test_tags=access
 @test "servers with TLS are asked with it, by their own names" {
     local c i port
     cd "$DIR" || return
@@ -376,6 +377,7 @@ resolve to the gateway listen addr (127.0.0.1:$port)" \
         "\\\"http://m1.test.:$(<"$DIR/1.client")\\\" is insecure"
 }
 
+# bats test_tags=access
 @test "records with TLS: their certificates are tested" {
     local url
     dns_start "$(srv etcd-client-ssl.tls.test 1)"
@@ -433,6 +435,7 @@ found_start() { # MEMBER [FLAG...]
 }
 
 # A forged record could name any host that has a certificate of a public CA.
+# bats test_tags=access
 @test "members by SRV records, without a CA file: certificates for the domain" {
     local i program records=()
     cd "$DIR" || return

@@ -175,6 +175,7 @@ start_with_jwt() {
     add_people
 }
 
+# bats test_tags=access
 @test "a JSON Web Token is replaced after a change of the roles" {
     local url
     start_with_jwt

@@ -22,6 +22,7 @@ teardown() {
     run_tasks "$(node_url 1)"
 }
 
+# bats test_tags=access
 @test "a file is stored byte for byte, and served so that no browser executes it" {
     head -c 90000 /dev/urandom >"$DIR/file"
     curl -sf -T "$DIR/file" "$(node_url 1)/kv/files/"
@@ -127,6 +128,7 @@ teardown() {
     done
 }
 
+# bats test_tags=access
 @test "a page of another origin cannot call the API" {
     local url path put='{"key":"eHNpdGU="}'
     url=$(node_url 1)
@@ -209,6 +211,7 @@ teardown() {
     done
 }
 
+# bats test_tags=access
 @test "users and passwords are those of the cluster" {
     local url
     url=$(node_url 1)/kv/app/color

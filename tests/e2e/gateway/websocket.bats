@@ -33,6 +33,7 @@ b64() {
     ws_rest
 }
 
+# bats test_tags=access
 @test "a token comes as a protocol" {
     ws_open /v3/maintenance/status 'Sec-WebSocket-Protocol: Bearer, some.token'
     has "$head" "HTTP/1.1 101 "

@@ -33,6 +33,7 @@ value_of() { # TEXT [VARIABLE=VALUE]
     is own "$(value_of 'V=file\n' V=own)"
 }
 
+# bats test_tags=access
 @test "a comment after a value gets a warning, which does not show the value" {
     local warning='the value of ETCD_NAME includes a #'
     PATH=$(dirname "$COFRECTL"):$PATH
@@ -51,6 +52,7 @@ kit() { # NUMBER COMMAND
 }
 
 # Host 1 needs no certificates from clients, host 2 does, and host 3 makes its own.
+# bats test_tags=safety
 @test "cofre-start, cofre-recover and cofre-leave with TLS, users and another port" {
     local i
     kit_begin 3

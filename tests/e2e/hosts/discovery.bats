@@ -31,6 +31,7 @@ teardown_file() {
     run ! grep damaged "$DIR/2.log"
 }
 
+# bats test_tags=safety
 @test "a host that has lost its data, and all hosts off at once" {
     host_end 2
     rm -r "$DIR/2"

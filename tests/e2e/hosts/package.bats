@@ -82,6 +82,7 @@ has_another_process() { # NUMBER PROCESS
     [ "$now" != 0 ] && [ "$now" != "$2" ]
 }
 
+# bats test_tags=safety
 @test "one host: install, put, kill, upgrade, remove" {
     install_package 1
     inside 1 systemctl enable --now cofre
@@ -171,6 +172,7 @@ is_backed_up() { # KEY TEXT
     inside 1 grep -q "$2" /opt/state
 }
 
+# bats test_tags=safety
 @test "all data are lost twice: the encrypted backups of cofre-backup restore them" {
     local round key=/var/lib/cofre/backup.key
     install_package 1
@@ -245,6 +247,7 @@ is_backed_up() { # KEY TEXT
     wait_for 30 value 1 greeting again
 }
 
+# bats test_tags=safety
 @test "a host that has lost its disk is replaced; one leaves permanently" {
     inside 2 systemctl stop cofre
     inside 2 rm -r /var/lib/cofre/data

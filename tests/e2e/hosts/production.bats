@@ -148,6 +148,7 @@ live_with() { # KIND
     for ((seed = ${SEED:-1}; seed < ${SEED:-1} + ${LIVES:-0}; seed++)); do live_randomly "$seed"; done
 }
 
+# bats test_tags=safety,access
 @test "the life of a cluster with the Debian package" {
     live_with systemd
 }

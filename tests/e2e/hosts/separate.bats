@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Hosts that were started apart, each as a cluster of its own, find each other when they get the
 # full list. Each host is a network namespace.
+# bats file_tags=safety
 load ../helper
 load ../hosts
 load ../kit

@@ -63,6 +63,7 @@ schemes() { # [SETTING=VALUE] ARGUMENT...
         echo "$(scheme) $(scheme PEER_)"' "$ROOT/deploy/init" "$@"
 }
 
+# bats test_tags=access
 @test "each TLS setting results in https:// URLs, as a flag or a variable" {
     local flag words dash expected
     for flag in cert-file=a.pem key-file=a.key trusted-ca-file=ca.pem client-crl-file=crl \
@@ -92,6 +93,7 @@ schemes() { # [SETTING=VALUE] ARGUMENT...
     has_schemes https http
 }
 
+# bats test_tags=access
 @test "hostip-tls.yml has https:// URLs alone" {
     local words
     # The command of the service etcd.
@@ -102,6 +104,7 @@ schemes() { # [SETTING=VALUE] ARGUMENT...
     has_schemes https https
 }
 
+# bats test_tags=access
 @test "a cluster of one node with a TLS setting serves nothing without TLS" {
     local client peer port
     client=$(free_port) peer=$(free_port)

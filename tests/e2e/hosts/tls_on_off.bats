@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Members without TLS are migrated to TLS and back, all at once or one after the other.
+# bats file_tags=access
 load ../helper
 load ../hosts
 load ../kit

@@ -90,6 +90,7 @@ watches_are() {
     [ "$(ctl top -w json | jq '[.watchers[].watches] | add')" = "$1" ]
 }
 
+# bats test_tags=access
 @test "with authentication only root sees the load, with the names of users" {
     cluster_init 1 --bcrypt-cost 4
     cluster_start

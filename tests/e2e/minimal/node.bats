@@ -63,6 +63,7 @@ lacks_feature() { # FLAG COMMAND...
     [ ! -e "$DIR/x" ]
 }
 
+# bats test_tags=safety
 @test "minimal and default nodes reach one hash, whichever leads, and all enforce a quota" {
     local i lease
     start_mixed --snapshot-count 20 --snapshot-catchup-entries 5

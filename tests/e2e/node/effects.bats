@@ -125,6 +125,7 @@ discover() {
         --listen-peer-urls "$(peer_url 2)" --initial-advertise-peer-urls "$(peer_url 2)" "$@"
 }
 
+# bats test_tags=access
 @test "--discovery-cacert, -user and -password: the other cluster is verified, and needs a login" {
     local url
     cluster_init 2 --bcrypt-cost 4

@@ -85,6 +85,7 @@ shows_waiting_put() {
     wait $! || true
 }
 
+# bats test_tags=access
 @test "/debug/requests needs root when authentication is enabled" {
     local token
     cluster_init 1

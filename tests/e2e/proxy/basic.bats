@@ -109,6 +109,7 @@ both_clients() {
     has "$output" "grpc-status: 0"
 }
 
+# bats test_tags=access
 @test "a namespace: only its keys, everywhere" {
     local id
     cluster_init 1
@@ -444,6 +445,7 @@ missing unit in duration \"5\""
     wait_for 10 watchers_are 0
 }
 
+# bats test_tags=access
 @test "behind it an etcd with users: every token for itself" {
     local root
     [ -n "${ETCD:-}" ] && [ -n "$ETCDCTL37" ] || skip "no stock etcd"

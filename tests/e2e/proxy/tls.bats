@@ -84,6 +84,7 @@ web() { # PATH CURL-OPTION...: at the proxy
     has "$(curl -s "http://$(address proxy)/health")" '"health":"false"'
 }
 
+# bats test_tags=access
 @test "certificates on both sides: clients, pages, watches, metrics" {
     local ctl metrics
     metrics=https://127.0.0.1:$(free_port)
@@ -172,6 +173,7 @@ refused() { # TEXT FLAG...
     done
 }
 
+# bats test_tags=access
 @test "invalid flags are refused with one line" {
     refused "cert has non empty Common Name (client)" --cert client.pem \
         --key client.key --cacert ca.pem

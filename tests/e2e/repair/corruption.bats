@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Detection of a member whose data differ from those of the others.
+# bats file_tags=safety
 load ../helper
 
 teardown() {

@@ -85,6 +85,7 @@ a_follower() {
     echo $(($(leader) % 3 + 1))
 }
 
+# bats test_tags=safety
 @test "a changed byte in a running member" {
     local member
     restored 3
@@ -106,6 +107,7 @@ a_follower() {
 }
 
 # A changed length of a record refers to data beyond the end of the file.
+# bats test_tags=safety
 @test "a damaged length that claims a record of four gigabytes" {
     local member
     restored 3
@@ -124,6 +126,7 @@ PY
     wait_for 15 serves_all "$member"
 }
 
+# bats test_tags=safety
 @test "damage in unread data is found by the background check" {
     local member
     restored 3 --store-scrub-period 1s
@@ -133,6 +136,7 @@ PY
     wait_for 15 is_whole "$member"
 }
 
+# bats test_tags=safety
 @test "a damaged leader under load, and nothing acknowledged is lost" {
     local lead
     restored 3
@@ -151,6 +155,7 @@ PY
     wait_for 15 same_contents 1 3
 }
 
+# bats test_tags=safety
 @test "two members damaged at different places at once" {
     local lead a b
     restored 3
@@ -206,6 +211,7 @@ draw_member() { # SPARED
     echo $((($1 + $(draw 2)) % 3 + 1))
 }
 
+# bats test_tags=safety
 @test "random damage, found at a start" {
     local round member spared
     restored 3
@@ -251,17 +257,20 @@ put_another_page() { # STORE PAGE
 
 # A start reads this table first. After the error LMDB refuses all further reads with another
 # error.
+# bats test_tags=safety
 @test "a damaged page with the settings of the cluster" {
     page_is_mended clusterVersion make_page_of_no_kind
 }
 
 # The table of members has no checksums.
+# bats test_tags=safety
 @test "another page in place of the member list's page" {
     page_is_mended '"peerURLs"' put_another_page
 }
 
 # The damage is detected by reads of clients and not in the background, because pages of the
 # index have no checksums.
+# bats test_tags=safety
 @test "lost pages in running members" {
     local round member spared
     restored 3
@@ -281,6 +290,7 @@ put_another_page() { # STORE PAGE
     wait_for 30 same_contents 1 3
 }
 
+# bats test_tags=safety
 @test "a member that has only its --wal-dir left says how it is replaced" {
     restored 3 --initial-cluster-state auto
     node_stop 3
@@ -295,6 +305,7 @@ put_another_page() { # STORE PAGE
     wait_for 60 serves_all 3
 }
 
+# bats test_tags=safety
 @test "a single member: the store is rebuilt from the log, or the damage is reported" {
     cluster_init 1
     cluster_start
@@ -322,6 +333,7 @@ put_another_page() { # STORE PAGE
 }
 
 # LMDB ends the process when it reads such a page.
+# bats test_tags=safety
 @test "a single member with a lost page: the other keys are served" {
     local store at
     restored 1
@@ -340,6 +352,7 @@ put_another_page() { # STORE PAGE
     is 2 "$(ctl get /k/1 --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "a single member that cannot apply a write names the command that saves its keys" {
     restored 1
     ctl put /z 1
@@ -353,6 +366,7 @@ put_another_page() { # STORE PAGE
     grep -q 'cannot apply a log entry to the store.*cofrectl store repair' "$DIR/1.log"
 }
 
+# bats test_tags=safety
 @test "no member has a store: each continues with the damaged one that it has kept" {
     local i
     restored 3

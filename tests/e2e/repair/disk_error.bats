@@ -2,6 +2,7 @@
 # A disk with temporary write errors, such as a full thin volume: the member ends and is started
 # again, and later the power fails. The disk is a zram device with a limit of memory that the test
 # sets.
+# bats file_tags=safety
 load ../helper
 
 device=zram0

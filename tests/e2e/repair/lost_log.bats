@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Members with a damaged log are replaced: removed, added as learners, and promoted.
+# bats file_tags=safety
 load ../helper
 load ../writer
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Data directories that do not belong together after a restore, and a cluster that replaces another
 # one host by host.
+# bats file_tags=safety
 load ../helper
 
 teardown() {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # A damaged value, followed by a compaction, a crash, `store repair` or a return to the cluster.
+# bats file_tags=safety
 load ../helper
 load ../branches
 

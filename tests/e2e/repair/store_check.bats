@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # cofrectl store: checks whether a node can start on a data directory, and repairs damaged ones.
+# bats file_tags=safety
 load ../helper
 
 setup() {

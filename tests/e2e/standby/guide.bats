@@ -186,6 +186,7 @@ bring_back() {
     rejects "set standby-of in that file" COFRE_STANDBY_OF="$NET.1" ETCD_CONFIG_FILE=etcd.yaml
 }
 
+# bats test_tags=safety
 @test "add standbys, rehearse, move, take over, bring back the old site, and leave" {
     SECOND=$NET.4,$NET.5,$NET.6
     add_standbys

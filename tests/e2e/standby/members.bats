@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Standbys as members: joining, repairs, and moves between the sites. `make life` tries the same
 # with random faults.
+# bats file_tags=safety
 load ../helper
 load ../branches
 load ../standby

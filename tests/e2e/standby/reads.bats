@@ -21,7 +21,7 @@ enable_users() {
     ctl_on 1 auth enable
 }
 
-# bats test_tags=first
+# bats test_tags=first,safety
 @test "a standby serves reads and watches, and rejects writes with the reason" {
     local lease command
     sites_init 1 1
@@ -91,6 +91,7 @@ reads_while_cut_off() { # [FLAG...]
     run ! ctl_on 2 --user app:pw get app/a --consistency s
 }
 
+# bats test_tags=access
 @test "a standby that is cut off serves logins and serializable reads, even after a restart" {
     reads_while_cut_off
 }
@@ -100,6 +101,7 @@ reads_while_cut_off() { # [FLAG...]
     reads_while_cut_off --auth-token "jwt,priv-key=$BATS_TEST_TMPDIR/jwt.key,sign-method=EdDSA"
 }
 
+# bats test_tags=access
 @test "the voters accept a JWT from a standby that is cut off only until the users change" {
     local token
     openssl genpkey -algorithm ed25519 -out "$BATS_TEST_TMPDIR/jwt.key"
@@ -130,6 +132,7 @@ reads_while_cut_off() { # [FLAG...]
     wait_for 10 accepts_token
 }
 
+# bats test_tags=access
 @test "a standby that requires authentication does not enable it for the main site" {
     sites_init 1 1
     main_start

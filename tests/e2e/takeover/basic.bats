@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Migration: a cofre starts on the data directory of an etcd. tests/formats has data directories
 # of older versions.
+# bats file_tags=safety
 load ../helper
 load ../members
 load ../users

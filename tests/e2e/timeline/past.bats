@@ -3,6 +3,7 @@
 # store's history, and from backups after a compaction. The follower, the leader and the S3 store
 # fail during the test.
 #   PAST_S=300 PAST_SEED=7 PAST_DRAWS=1000 tests/e2e.sh tests/e2e/timeline/past.bats
+# bats file_tags=safety
 load ../helper
 load ../users
 load ../s3

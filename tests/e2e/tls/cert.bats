@@ -31,6 +31,7 @@ fails() { # STATUS TEXT ARG...
     has "$output" "$text"
 }
 
+# bats test_tags=access
 @test "a CA, a node and a client, as openssl sees them" {
     local host
     umask 0
@@ -53,6 +54,7 @@ fails() { # STATUS TEXT ARG...
     is "600 600 600" "$(mode ca.key) $(mode n1.key) $(mode root.key)"
 }
 
+# bats test_tags=access
 @test "nothing is replaced without --force" {
     local before
     fails 128 "no CA found in ." node n1

@@ -61,7 +61,7 @@ tells() {
     wait_for 30 said "$@"
 }
 
-# bats test_tags=first
+# bats test_tags=first,access
 @test "a certificate for the server encrypts everything on the client port" {
     secure
     is OK "$(ours --cacert ca.pem put a 1)"
@@ -138,6 +138,7 @@ tells() {
     is "" "$(grep "rejected connection" "$DIR/1.log")"
 }
 
+# bats test_tags=access
 @test "clients report why they reject a server's certificate" {
     secure
     tells "certificate was rejected: unable to get local issuer"
@@ -187,7 +188,7 @@ public_ca_at() {
     done
 }
 
-# bats test_tags=first
+# bats test_tags=first,access
 @test "with a CA for clients each needs a certificate of it, on every listener" {
     local http metrics url who
     http=https://127.0.0.1:$(free_port)
@@ -213,6 +214,7 @@ public_ca_at() {
     has "$(cat "$DIR/1.log")" "certificate has expired"
 }
 
+# bats test_tags=access
 @test "versions and ciphers are those that were asked for" {
     secure --tls-min-version TLS1.3
     has "$(web "$URL/health")" true
@@ -237,6 +239,7 @@ watched_change() {
     ours --cacert ca.pem put a changed && grep -q changed "$DIR/watched"
 }
 
+# bats test_tags=access
 @test "changed certificate files are loaded without a restart, invalid ones ignored" {
     cp server.pem "$DIR/now.pem"
     cp server.key "$DIR/now.key"
@@ -294,6 +297,7 @@ ends_in_days() { # DAYS CERTIFICATE
     is "" "$(grep "expires soon" "$DIR/1.log")"
 }
 
+# bats test_tags=access
 @test "files that cannot be used end the start, with file and reason" {
     openssl ec -aes128 -passout pass:secret -in server.key \
         -out "$DIR/locked.key" 2>/dev/null

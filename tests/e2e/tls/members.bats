@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # TLS between members: verification of certificates, and the migration of a cluster to TLS.
+# bats file_tags=access
 load ../helper
 load ../members
 load ../inside

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The certificates of a member with 1,000 open streams are replaced: new
 # connections use the new files, and no stream ends.
+# bats file_tags=access
 load ../helper
 # shellcheck source=tests/lib/certificates.bash
 . "$ROOT/tests/lib/certificates.bash"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # --auth-file, auth apply and auth export, and the variables that ask for a root password.
+# bats file_tags=access
 load ../helper
 
 setup() {

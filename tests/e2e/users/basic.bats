@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Users, roles and tokens, on the command line.
+# bats file_tags=access
 load ../helper
 load ../users
 # shellcheck source=tests/lib/certificates.bash

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Data that users must not access, and secrets that must not be written to files or logs.
+# bats file_tags=access
 load ../helper
 load ../users
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Which certificates count as a member's, on the peer port and on the client port.
+# bats file_tags=access
 load ../helper
 
 export PEER_SCHEME=https

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Authentication in clusters of several members, and in their snapshots.
+# bats file_tags=access
 load ../helper
 load ../users
 load ../members

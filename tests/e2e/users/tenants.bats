@@ -129,6 +129,7 @@ ann_has() { # FIELD COUNT
     is "$2" "$(as_root limit list -w json | jq ".users[] | select(.name == \"ann\") | .$1")"
 }
 
+# bats test_tags=access
 @test "a user has its own counts, and sees only its own use" {
     local lease token
     cluster_init 1 --bcrypt-cost 4
@@ -195,6 +196,7 @@ ann_has() { # FIELD COUNT
     wait_for 30 ctl get a
 }
 
+# bats test_tags=access
 @test "a lease is usable only with permission for its keys in all ranges" {
     local lease key
     cluster_init 1

@@ -100,6 +100,7 @@ state_has() { # TEXT
     is "" "$(ctl role list)"
 }
 
+# bats test_tags=access
 @test "a password in the URL is a secret, and belongs to that URL" {
     local url
     url=$(target login)
@@ -157,6 +158,7 @@ has_logged() { # TEXT
     DIR=$all
 }
 
+# bats test_tags=access
 @test "only root adds hooks and sees their secrets" {
     add_people
     as_root role grant-permission app readwrite "" --prefix
@@ -178,6 +180,7 @@ has_logged() { # TEXT
     rm "$DIR/secret"
 }
 
+# bats test_tags=access
 @test "private addresses need a flag" {
     local all=$DIR
     cluster_init 1

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Each kind of a witness's storage keeps the contract of tests/faults/witness_contract.c.
+# bats file_tags=safety
 load ../helper
 load ../s3
 

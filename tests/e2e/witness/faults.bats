@@ -26,6 +26,7 @@ revert_machine() { # member
     mv "$DIR/$1.snapshot" "$DIR/$1.data"
 }
 
+# bats test_tags=safety
 @test "a member whose committed entries a reverted one has overwritten keeps them aside" {
     cluster_init 2 --witness "$SHARE"
     pair_start
@@ -51,6 +52,7 @@ revert_machine() { # member
     grep -q 'cannot revoke the witness without --witness' "$DIR/reader.log"
 }
 
+# bats test_tags=safety
 @test "a member that is reverted to before the leader's last report does not lead" {
     local lead index
     cluster_init 2 --witness "$SHARE"
@@ -75,6 +77,7 @@ revert_machine() { # member
     is first "$(ctl_on 1 get owner --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "both members are restored from an earlier time, and the witness is replaced" {
     local lead newest
     cluster_init 2 --witness "$SHARE"
@@ -90,6 +93,7 @@ revert_machine() { # member
     wait_for 30 writes "$(other "$lead")" a
 }
 
+# bats test_tags=safety
 @test "a host that is switched to a copy of the storage is noticed, and the witness removed" {
     cluster_init 2 --witness "$SHARE"
     pair_start
@@ -104,6 +108,7 @@ revert_machine() { # member
     wait_for 90 is_not_using_witness
 }
 
+# bats test_tags=safety
 @test "a recovery revokes the witness, so that the other host does not lead" {
     cluster_init 2 --witness "$SHARE"
     pair_start
@@ -118,6 +123,7 @@ revert_machine() { # member
     run ! writes 2 b
 }
 
+# bats test_tags=safety
 @test "a recovery revokes a witness whose state was lost, and logs a warning" {
     cluster_init 2 --witness "$SHARE"
     pair_start
@@ -131,6 +137,7 @@ revert_machine() { # member
     wait_for 30 grep -q 'did not obtain a vote from the witness.*it was revoked by a forced recovery' "$DIR/2.log"
 }
 
+# bats test_tags=safety
 @test "writes go on while the follower's disk hangs; a removal that times out has no effect" {
     local lead slow
     cluster_init 2 --witness "$SHARE"
@@ -184,6 +191,7 @@ is_removal_held() { # member id
     wait_for 60 writes "$(other "$lead")" a
 }
 
+# bats test_tags=safety
 @test "a pair that is installed anew gets a witness of its own" {
     local lead
     cluster_init 2 --witness "$SHARE"
@@ -199,6 +207,7 @@ is_removal_held() { # member id
     wait_for 30 writes "$(other "$lead")" b
 }
 
+# bats test_tags=safety
 @test "a pair whose witness another cluster has taken says so, and leaves it alone" {
     local first=$BATS_TEST_TMPDIR/first
     cluster_init 2 --witness "$SHARE"
@@ -221,6 +230,7 @@ is_removal_held() { # member id
     wait_for 90 is_not_using_witness
 }
 
+# bats test_tags=safety
 @test "a leader without the flag steps down when it needs the witness" {
     cluster_init 2 --witness "$SHARE"
     pair_start
@@ -233,6 +243,7 @@ is_removal_held() { # member id
     wait_for 30 grep -q 'stepped down to follower' "$DIR/1.log"
 }
 
+# bats test_tags=safety
 @test "a follower that returns at once without its data is replaced" {
     local lead follower
     cluster_init 2 --witness "$SHARE" --initial-cluster-state auto --election-timeout 3000

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Two hosts with a witness, set up by COFRE_HOSTS and COFRE_WITNESS alone. Each host is a network
 # namespace; the folder of the witness is the same for both.
+# bats file_tags=safety
 load ../helper
 load ../hosts
 load ../kit

@@ -45,6 +45,7 @@ is_complete() { # leader follower
     [ "$(term_of "$1")" -gt "${counted##* }" ] && [ "$(term_of "$2")" -gt "${counted##* }" ]
 }
 
+# bats test_tags=safety
 @test "a folder: each member may fail, and an outdated one waits for the other" {
     cluster_init 2 --witness "$BATS_TEST_TMPDIR/share"
     pair_start
@@ -66,6 +67,7 @@ is_complete() { # leader follower
     [ "$(ctl_on "$down" get c --print-value-only)" = value ]
 }
 
+# bats test_tags=safety
 @test "an older copy of the witness is refused, also after a restart, and then replaced" {
     local share=$BATS_TEST_TMPDIR/share up down
     cluster_init 2 --witness "$share"
@@ -91,6 +93,7 @@ is_complete() { # leader follower
     is value "$(ctl_on "$down" get a --print-value-only)"
 }
 
+# bats test_tags=safety
 @test "a share that is not mounted is reported, and an earlier cluster's state is replaced" {
     local nas=$BATS_TEST_TMPDIR/nas
     cluster_init 2 --witness "$nas/share"
@@ -107,6 +110,7 @@ is_complete() { # leader follower
     wait_for 30 is_not_using_witness
 }
 
+# bats test_tags=safety
 @test "a member with another storage than the leader's reports it" {
     cluster_init 2
     node_start 1 --witness "$BATS_TEST_TMPDIR/one"
@@ -129,6 +133,7 @@ is_complete() { # leader follower
     wait_for 30 grep -q '"finding":"no_witness"' "$DIR/1.log" "$DIR/2.log"
 }
 
+# bats test_tags=safety
 @test "an object in S3" {
     need_s3
     cluster_init 2 --witness s3://bucket/cofre/witness
@@ -160,6 +165,7 @@ is_complete() { # leader follower
     grep -q '^PUT .* 409$' "$DIR/requests"
 }
 
+# bats test_tags=safety
 @test "an S3 server that ignores the conditions of writes is refused" {
     cluster_init 2 --witness s3://bucket/cofre/witness
     mock_start ignore=If-None-Match
@@ -228,6 +234,7 @@ is_complete() { # leader follower
     "${ctl[@]}" --user root:secret get pair/witness --print-value-only | jq -e .record
 }
 
+# bats test_tags=safety
 @test "a key of the pair itself does not count as a witness" {
     local i
     cluster_init 2
