@@ -5,7 +5,7 @@
 # make package build Debian packages, a tarball and a Python wheel;  make install: install the binaries and the client library under PREFIX;  make uninstall: remove them
 # make release build packages, tarballs and an image for amd64 and arm64, with checksums and a software bill of materials;  make publish REGISTRY=HOST/PATH: also push the image and the chart
 # make up      start three nodes in containers, or as local processes if Docker is not available;  make down: stop them
-# make test    run the main tests in a few minutes (CHANGED=1 tests only what has changed);  make proof: run every test;  see tests/README.md
+# make test    run the main tests in a few minutes (CHANGED=1 tests only what has changed);  make gate: all that a release needs;  make proof: every test;  see tests/README.md
 
 comma := ,
 BUILD ?= build
@@ -362,8 +362,10 @@ ifeq ($(DESTDIR)$(filter /usr /usr/local,$(PREFIX)),)
 endif
 uninstall:
 	$(Q)deploy/release/uninstall.sh "$(DESTDIR)$(PREFIX)" "$(DESTDIR)$(LIBDIR)" "$(DESTDIR)$(PYTHON_DIR)"
-# For hosts without this checkout: Debian packages, an archive, and a wheel for Python.
+# For hosts without this checkout: Debian packages, an archive, and a wheel for Python. Those of other versions are deleted, because
+# the manual installs build/cofre_*.deb.
 package: all libraries
+	@find $(BUILD) -maxdepth 1 -regex '.*/[^/]*cofre[^/]*\.\(deb\|rpm\|tar\.gz\|whl\)' ! -name '*[-_]$(VERSION)[-_]*' -delete
 	@BUILD=$(BUILD) deploy/release/package.sh
 	@BUILD=$(BUILD) deploy/release/package_library.sh
 release:
