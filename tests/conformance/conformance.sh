@@ -235,6 +235,7 @@ if [ $# = 0 ]; then
     lane long_reads cofre "$BUILD/cofre" 3
     lane unread 1
     lane unread 2
+    lane rights cofre "$BUILD/cofre"
     if [ -z "$DIRECT" ]; then
         if [ -n "$ETCD" ]; then
             lane one etcd "$ETCD"
@@ -244,13 +245,16 @@ if [ $# = 0 ]; then
             lane rights etcd "$ETCD"
         fi
         etcd34=$("$top/tests/lib/peers.sh" etcd34)
-        [ -z "$etcd34" ] || lane old "$etcd34"
+        if [ -n "$etcd34" ]; then
+            lane old "$etcd34"
+        else
+            echo "left out: the rows for etcd 3.4, which is not available"
+        fi
         lane one minimal "$BUILD/features/none"
         lane three minimal "$BUILD/features/none"
         lane proxied 1
         lane proxied 3
         lane secure 3
-        lane rights cofre "$BUILD/cofre"
     fi
     set -- "$here"/rows/own/*.rows
 fi

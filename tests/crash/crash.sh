@@ -59,7 +59,7 @@ if [ "$(id -u)" = 0 ] && [ -e /dev/fuse ] && [ -e /dev/loop-control ]; then
         passed=$((passed + 1))
     fi
 else
-    echo "crash: no power cuts: they need root, loop devices and FUSE"
+    echo "left out: the power failures, which need root, loop devices and FUSE"
 fi
 echo "crash: $passed passed, $failed failed"
 [ "$failed" = 0 ]

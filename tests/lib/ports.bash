@@ -4,17 +4,9 @@ port_is_free() {
         /proc/net/tcp /proc/net/tcp6
 }
 
-# Ports that browsers block, because other protocols use them.
-port_is_barred() {
-    case $1 in
-    5060 | 5061 | 6000 | 6566 | 666[5-9] | 6679 | 6697 | 10080) return 0 ;;
-    esac
-    return 1
-}
-
-# Prints a free port below the kernel's range of ephemeral ports. Parallel suites can use
-# separate ranges: $PORTS_FIRST and $PORTS_COUNT. The port stays reserved on this machine
-# until the calling script ends, so that a server can be stopped and started again.
+# Prints a free port between those that browsers block and the kernel's ephemeral ports. The
+# port stays reserved on this machine until the calling script ends, so that parallel suites
+# never share it and a server can be stopped and started again.
 free_port() {
     local -
     set +T # bats would record a stack trace before each command
@@ -22,7 +14,7 @@ free_port() {
 }
 
 reserve_port() {
-    local port first=${PORTS_FIRST:-12000} count=${PORTS_COUNT:-20000}
+    local port first=12000 count=20000
     local owner given=' ' list=/var/tmp/cofre-test-ports.$UID
     {
         flock 9
@@ -31,8 +23,7 @@ reserve_port() {
         done <"$list"
         while :; do
             port=$((first + (RANDOM * 32768 + RANDOM) % count))
-            ! port_is_barred "$port" && port_is_free "$port" &&
-                [[ $given != *" $port "* ]] && break
+            [[ $given != *" $port "* ]] && port_is_free "$port" && break
         done
         # shellcheck disable=SC2086 # words
         printf '%s %s\n' $given "$port" $$ >"$list"

@@ -9,7 +9,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 : "${ETCD=$("$here/../lib/peers.sh" etcd)}"
 COFRE=$BUILD/cofre PROBE=$BUILD/tls/probe
-[ -n "$ETCD" ] || echo "tls: no etcd here: done without"
+[ -n "$ETCD" ] || echo "left out: the comparison with etcd, which is not available"
 work=$(mktemp -d)
 # shellcheck source=tests/lib/ports.bash
 . "$here/../lib/ports.bash"

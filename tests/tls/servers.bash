@@ -66,13 +66,6 @@ proxy_flags() {
     sed -E '/allowed|--peer-/d; s/--cipher-suites/--listen-cipher-suites/'
 }
 
-# Sets `port` to the next free port. free_port would choose random ports and
-# could return one twice, because the servers start later.
-port=$(free_port)
-take_port() {
-    until port_is_free $((++port)); do :; done
-}
-
 declare -A AT=()   # [PRODUCT.SETUP.LISTENER]: its address; none: there is none
 declare -A PIDS=() # [PRODUCT.SETUP]: the node and its proxy
 
@@ -89,8 +82,7 @@ server_start() { # PRODUCT SETUP
     ipv6) host="[::1]" ;;
     esac
     for listener in "${LISTENERS[@]}"; do
-        take_port
-        AT[$name.$listener]=$host:$port
+        AT[$name.$listener]=$host:$(free_port)
     done
     pair=$(setup_pair "$2") flags=$(setup_flags "$2")
     at_grpc=$scheme://${AT[$name.grpc]}

@@ -726,7 +726,7 @@ if [ -n "${etcd:-}" ]; then
         auth=simple cluster $(($1 * etcd * 2 / 5)) cofre etcd etcd
         auth=simple cluster $(($1 * etcd * 3 / 5)) cofre cofre etcd cofre etcd
     else
-        echo "weather: no etcd here to take part"
+        echo "left out: the clusters with etcd, which is not available"
     fi
 fi
 if [ -n "${upgrade:-}" ]; then
@@ -735,7 +735,7 @@ if [ -n "${upgrade:-}" ]; then
     if [ -n "$RELEASED" ]; then
         auth=${types[$2 % 2]} cluster $(($1 * upgrade)) old old old
     else
-        echo "weather: no earlier release here to take part"
+        echo "left out: the upgrade, because the earlier release could not be built"
     fi
 fi
 echo "weather: $passed passed, $failed failed"
