@@ -34,15 +34,15 @@ static int pki_self_signed_renew(const char *cert, const char *key,
                                  uint32_t days, struct buf *why)
 {
     struct pki_pair *p = NULL;
-    struct buf budget = BUF_INIT(WHY_MAX);
+    struct buf ignored = BUF_INIT(WHY_MAX);
     int err = 0;
-    if (pki_read_both(cert, key, &p, &budget) == 0 && pki_is_signed_by(p, p) &&
+    if (pki_read_both(cert, key, &p, &ignored) == 0 && pki_is_signed_by(p, p) &&
         pki_seconds_left(p) < RENEWAL_S) {
         err = pki_renew(p, NULL, days, false, why);
         err = err ? err : pki_save(p, cert, NULL, why);
     }
     pki_free(p);
-    buf_release(&budget);
+    buf_release(&ignored);
     return err;
 }
 

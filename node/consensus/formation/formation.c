@@ -259,7 +259,7 @@ formation_restore(const struct formation *f,
                   const struct formation_report *reports, struct buf *why)
 {
     const struct member *hosts = f->expected->list;
-    const char *budget = NULL;
+    const char *awaited_host = NULL;
     if (f->backup.state != FORMATION_BACKUP_READ) {
         return FORMATION_READ_BACKUPS;
     }
@@ -273,10 +273,11 @@ formation_restore(const struct formation *f,
                            "waiting for the first host to restore the backup");
             return FORMATION_WAIT;
         }
-        budget = b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : budget;
+        awaited_host =
+            b->state == FORMATION_BACKUP_UNREAD ? hosts[i].name : awaited_host;
     }
-    if (budget) {
-        buf_printf(why, "waiting for %s to read its backups", budget);
+    if (awaited_host) {
+        buf_printf(why, "waiting for %s to read its backups", awaited_host);
         return FORMATION_WAIT;
     }
     uint32_t best = formation_find_newest(f, reports);
