@@ -96,7 +96,7 @@ struct api_config {
     struct lessor *lessor;
     struct watch_hub *watch;
     struct apply *apply;
-    struct memory_budget *budget; /* unread responses; NULL: without a limit */
+    struct memory_budget *budget; /* NULL: no limit */
     uint64_t member_id;
     uint64_t quota_bytes; /* 0: no quota */
     uint32_t request_bytes_max;

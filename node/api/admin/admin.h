@@ -34,9 +34,9 @@ enum {
 };
 
 /* The unsent bytes of a stream above which it is paused now. */
-static inline size_t admin_out_high(struct memory_budget *u)
+static inline size_t admin_out_high(struct memory_budget *budget)
 {
-    return memory_pressure(u) == PRESSURE_NONE ? ADMIN_OUT_HIGH : 0;
+    return memory_pressure(budget) == PRESSURE_NONE ? ADMIN_OUT_HIGH : 0;
 }
 
 /* The head of a request, as HTTP/1.1 or HTTP/2 has parsed it. */
@@ -145,7 +145,7 @@ struct admin_config {
      * for every 128 KiB, up to 65,536. ADMIN_SPARE_MAX more are accepted for
      * one request each; on those a request that may wait gets 503. */
     uint64_t memory_bytes;
-    struct memory_budget *budget; /* counts unread responses; NULL: no limit */
+    struct memory_budget *budget; /* NULL: no limit */
 };
 
 /* ERR_IO. */

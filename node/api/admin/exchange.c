@@ -475,16 +475,16 @@ void admin_exchange_find_hangups(struct admin *a)
 
 void admin_exchange_check_unread(struct admin *a)
 {
-    struct memory_budget *u = a->config.budget;
-    if (memory_pressure(u) == PRESSURE_NONE) {
+    struct memory_budget *budget = a->config.budget;
+    if (memory_pressure(budget) == PRESSURE_NONE) {
         return;
     }
     list_each(it, next, &a->exchanges)
     {
         struct admin_exchange *x =
             container_of(it, struct admin_exchange, link);
-        if (slow_reader_must_close(u, &x->output, x->sent)) {
-            slow_reader_log(u, x->socket->remote, x->output.bytes);
+        if (slow_reader_must_close(budget, &x->output, x->sent)) {
+            slow_reader_log(budget, x->socket->remote, x->output.bytes);
             shutdown(x->socket->fd, SHUT_RDWR);
         }
     }

@@ -156,10 +156,10 @@ void admin_count_long_head(struct admin *a, int64_t bytes);
 uint32_t admin_connections_max(uint64_t memory_bytes);
 /* Whether there is memory for more than `count` connections or HTTP/2 requests.
  */
-static inline bool admin_allows_connections(struct memory_budget *u,
+static inline bool admin_allows_connections(struct memory_budget *budget,
                                             uint64_t count, bool is_in_budget)
 {
-    return memory_allows(u, MEMORY_LASTING, count * ADMIN_HEAD_BYTES,
+    return memory_allows(budget, MEMORY_LASTING, count * ADMIN_HEAD_BYTES,
                          is_in_budget);
 }
 /* port.c: counts the connections within the limit; 0 if `port` is NULL. */

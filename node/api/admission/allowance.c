@@ -30,20 +30,20 @@ bool api_allowance_take(struct grpc_call *call, uint64_t bytes)
     struct api *a = api_of(call);
     struct grpc_charge *charge = grpc_call_charge(call);
     struct api_tenant *t = charge->account;
-    struct memory_budget *u = a->config.budget;
-    if (bytes == 0 || memory_admits_read(u) ||
-        (bytes <= ADMIT_SMALL_BYTES && memory_for_responses(u) > 0)) {
+    struct memory_budget *budget = a->config.budget;
+    if (bytes == 0 || memory_admits_read(budget) ||
+        (bytes <= ADMIT_SMALL_BYTES && memory_for_responses(budget) > 0)) {
         bytes = 0;
     } else if (t->response_bytes - charge->response_bytes + bytes >
-                   memory_allowance(u) ||
+                   memory_allowance(budget) ||
                api_awaits_http_clients(call)) {
         a->passes->is_short = true;
         return false;
     }
     if (bytes != charge->response_bytes) {
-        u->allowances += t->response_bytes == 0;
+        budget->allowances += t->response_bytes == 0;
         t->response_bytes += bytes - charge->response_bytes;
-        u->allowances -= t->response_bytes == 0;
+        budget->allowances -= t->response_bytes == 0;
     }
     charge->response_bytes = bytes;
     return true;

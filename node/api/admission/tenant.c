@@ -29,10 +29,10 @@ bool api_is_strict(const struct api *a)
 
 void api_tenants_follow_limits(struct api *a)
 {
-    struct memory_budget *u = a->config.budget;
+    struct memory_budget *budget = a->config.budget;
     bool has_limits = a->config.has_write_limit || limits_exist(a->limits);
-    if (u && u->has_limits != has_limits) {
-        u->has_limits = has_limits;
+    if (budget && budget->has_limits != has_limits) {
+        budget->has_limits = has_limits;
     }
 }
 

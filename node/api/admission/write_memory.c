@@ -19,17 +19,17 @@ enum memory_verdict api_memory_request(struct api *a, uint64_t bytes)
 
 uint64_t api_entry_memory_max(const struct api *a)
 {
-    const struct memory_budget *u = a->config.budget;
-    if (u == NULL || u->measure == NULL) {
+    const struct memory_budget *budget = a->config.budget;
+    if (budget == NULL || budget->measure == NULL) {
         return 0;
     }
     /* Asking for most of the memory makes a large process return what it has
      * freed. */
-    int64_t bytes = u->measure(5 * u->share) + memory_unread(u) +
-                    u->bytes[MEMORY_READS] +
+    int64_t bytes = budget->measure(5 * budget->share) + memory_unread(budget) +
+                    budget->bytes[MEMORY_READS] +
                     (int64_t)mvcc_flushing_bytes(*a->mvcc);
     /* Watches and connections leave an eighth, including the reserve. */
-    return (uint64_t)(bytes > u->share ? bytes : u->share);
+    return (uint64_t)(bytes > budget->share ? bytes : budget->share);
 }
 
 enum memory_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
@@ -95,13 +95,13 @@ static uint64_t api_memory_of_next_entry(struct api *a)
  * free memory. */
 bool api_can_apply(struct api *a)
 {
-    const struct memory_budget *u = a->config.budget;
-    if (u == NULL || u->share == 0 || *a->mvcc == NULL) {
+    const struct memory_budget *budget = a->config.budget;
+    if (budget == NULL || budget->share == 0 || *a->mvcc == NULL) {
         return true;
     }
     bool must_flush =
-        u->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)u->share;
-    bool is_at_risk = must_flush || memory_unread(u) > u->share;
+        budget->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)budget->share;
+    bool is_at_risk = must_flush || memory_unread(budget) > budget->share;
     if (!is_at_risk && a->writes->next.index == 0) {
         return true;
     }
@@ -109,6 +109,7 @@ bool api_can_apply(struct api *a)
     a->writes->next.index = is_at_risk ? a->writes->next.index : 0;
     api_memory_promise(a, 0);
     return a->writes->next.memory <= ADMIT_LARGE_BYTES ||
-           (memory_pressure(u) != PRESSURE_HARD &&
-            (!must_flush || memory_reclaim(u, u->share) >= u->share));
+           (memory_pressure(budget) != PRESSURE_HARD &&
+            (!must_flush ||
+             memory_reclaim(budget, budget->share) >= budget->share));
 }

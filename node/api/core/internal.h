@@ -184,7 +184,8 @@ void api_body_adopt(struct buf *body);
 struct bytes *api_body_detach(struct buf *body);
 /* The limit of a response that is made in one buffer, and then copied.
  * `promised` bytes have been set aside for it. */
-size_t api_body_bytes_max(const struct memory_budget *u, uint64_t promised);
+size_t api_body_bytes_max(const struct memory_budget *budget,
+                          uint64_t promised);
 void api_encode_ids(struct api *a);
 
 /* ---- rpc.c ---- */

@@ -36,9 +36,9 @@ struct bytes *api_body_detach(struct buf *body)
     return bytes_init(data, (uint32_t)(size - API_BODY_ROOM));
 }
 
-size_t api_body_bytes_max(const struct memory_budget *u, uint64_t promised)
+size_t api_body_bytes_max(const struct memory_budget *budget, uint64_t promised)
 {
-    int64_t half = memory_for_responses(u) / 2;
+    int64_t half = memory_for_responses(budget) / 2;
     uint64_t bytes = promised + (half < ADMIT_LARGE_BYTES ? ADMIT_LARGE_BYTES
                                                           : (uint64_t)half);
     return bytes < APPLY_BODY_BYTES_MAX ? bytes : APPLY_BODY_BYTES_MAX;

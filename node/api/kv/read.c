@@ -223,9 +223,10 @@ static void api_read_finish(struct read_call *r, int err)
 /* The gateway converts a response in one step, which delays other tenants. */
 static bool api_read_exceeds_http_budget(const struct read_call *r)
 {
-    const struct memory_budget *u = r->ranges.parts.budget;
-    return grpc_call_is_local(r->base.call) && u && u->share &&
-           memory_is_strict(u) && r->ranges.parts.size > (uint64_t)u->share / 2;
+    const struct memory_budget *budget = r->ranges.parts.budget;
+    return grpc_call_is_local(r->base.call) && budget && budget->share &&
+           memory_is_strict(budget) &&
+           r->ranges.parts.size > (uint64_t)budget->share / 2;
 }
 
 /* True: the call has its response, waits for memory, or an I/O thread has taken

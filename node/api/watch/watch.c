@@ -113,15 +113,16 @@ static int api_watch_authorize(struct api_stream *s,
 
 int api_watch_check_size(const struct api *a, size_t size)
 {
-    struct memory_budget *u = a->config.budget;
+    struct memory_budget *budget = a->config.budget;
     struct watch_stats stats;
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */
-    if (size > WATCH_SHORT_BYTES_MAX && u && memory_is_strict(u) &&
-        stats.long_key_bytes + size > (uint64_t)u->share / 2) {
+    if (size > WATCH_SHORT_BYTES_MAX && budget && memory_is_strict(budget) &&
+        stats.long_key_bytes + size > (uint64_t)budget->share / 2) {
         return API_WATCH_KEYS_TOO_LARGE;
     }
-    return memory_allows(u, MEMORY_LASTING, watch_memory_bytes(&stats), true)
+    return memory_allows(budget, MEMORY_LASTING, watch_memory_bytes(&stats),
+                         true)
                ? 0
                : API_NO_MEMORY;
 }

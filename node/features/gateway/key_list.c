@@ -144,8 +144,8 @@ static void key_list_take_keys(struct gateway_call *c, struct slice message)
         }
     }
     /* The next message may take long, while thousands of lists wait. */
-    const struct memory_budget *u = c->gateway->config.budget;
-    bool is_short = u && memory_available(u) < u->share;
+    const struct memory_budget *budget = c->gateway->config.budget;
+    bool is_short = budget && memory_available(budget) < budget->share;
     if (c->has_head ? c->answer.size > 0
                     : is_short && c->answer.size > SHORT_PART_BYTES) {
         key_list_send_part(c);

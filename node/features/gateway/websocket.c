@@ -412,15 +412,15 @@ void websocket_stop_all(void *ctx)
 void websocket_check_unread(void *ctx)
 {
     struct gateway *g = ctx;
-    struct memory_budget *u = g->config.budget;
-    if (memory_pressure(u) == PRESSURE_NONE) {
+    struct memory_budget *budget = g->config.budget;
+    if (memory_pressure(budget) == PRESSURE_NONE) {
         return;
     }
     list_each(it, next, &g->websockets)
     {
         struct websocket *ws = container_of(it, struct websocket, link);
-        if (slow_reader_must_close(u, &ws->output, ws->sent_bytes)) {
-            slow_reader_log(u, conn_remote(ws->conn), ws->output.bytes);
+        if (slow_reader_must_close(budget, &ws->output, ws->sent_bytes)) {
+            slow_reader_log(budget, conn_remote(ws->conn), ws->output.bytes);
             ws->is_closing = true;
             conn_close(ws->conn, false);
         }

@@ -40,10 +40,11 @@ static struct grpc_call *proxy_admission_next(struct proxy *p)
 /* The next response may be large, and is copied. */
 static bool proxy_admission_is_free(struct proxy *p)
 {
-    struct memory_budget *u = &p->budget;
-    return memory_admits_read(u) &&
-           (memory_unread(u) <= u->share ||
-            memory_request(u, 3 * (uint64_t)u->share, 0) != MEMORY_WAIT);
+    struct memory_budget *budget = &p->budget;
+    return memory_admits_read(budget) &&
+           (memory_unread(budget) <= budget->share ||
+            memory_request(budget, 3 * (uint64_t)budget->share, 0) !=
+                MEMORY_WAIT);
 }
 
 static void proxy_admission_take(struct proxy *p, struct grpc_call *call)

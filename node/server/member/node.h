@@ -95,8 +95,7 @@ struct node {
     /* The services for clients, see api_callbacks.c and admin_callbacks.c. */
     struct api *api;
     struct grpc_server *grpc;
-    struct memory_budget
-        budget; /* limits the responses that clients have not read */
+    struct memory_budget budget;
     struct admin_http2 pages;
     struct admin *admin;
     uint64_t request_ids; /* counter in the lower 48 bits of an id */

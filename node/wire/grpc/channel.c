@@ -291,7 +291,8 @@ void grpc_channel_free(struct grpc_channel *ch)
     free(ch);
 }
 
-void grpc_channel_limit_memory(struct grpc_channel *ch, struct memory_budget *u)
+void grpc_channel_limit_memory(struct grpc_channel *ch,
+                               struct memory_budget *budget)
 {
-    ch->budget = u;
+    ch->budget = budget;
 }

@@ -108,7 +108,7 @@ struct grpc_charge {
 struct grpc_server_config {
     uint32_t message_bytes_max;      /* limit for received messages */
     uint32_t concurrent_streams_max; /* UINT32_MAX: not announced */
-    struct memory_budget *budget; /* counts unread responses; NULL: no limit */
+    struct memory_budget *budget;    /* NULL: no limit */
     uint64_t keepalive_min_time_ms;
     uint64_t keepalive_interval_ms;
     uint64_t keepalive_timeout_ms;
@@ -382,7 +382,7 @@ struct grpc_channel *grpc_channel_new_local(struct loop *l,
 /* For a server's own channel, whose responses it copies for its clients: a call
  * fails if there is no memory for that. */
 void grpc_channel_limit_memory(struct grpc_channel *ch,
-                               struct memory_budget *u);
+                               struct memory_budget *budget);
 #define GRPC_NO_MEMORY_TEXT                                               \
     "cofre: not enough memory to pass on the response; paginate, or add " \
     "memory. If the request was a write, it has been applied"

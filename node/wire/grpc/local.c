@@ -212,17 +212,17 @@ static bool grpc_local_awaits_memory(const struct grpc_local *l,
     /* A unary response is freed while it is copied. */
     enum { UNARY_COPIES = 2, STREAM_COPIES = 4 };
     const struct grpc_server *s = l->server;
-    struct memory_budget *u = s->config.budget;
-    if (u == NULL || chunk->size < GRPC_PREFIX_BYTES) {
+    struct memory_budget *budget = s->config.budget;
+    if (budget == NULL || chunk->size < GRPC_PREFIX_BYTES) {
         return false; /* not the first chunk of a message */
     }
     uint64_t bytes =
         (uint64_t)get_be32(chunk->data + 1) *
         (grpc_call_is_unary(l->call) ? UNARY_COPIES : STREAM_COPIES);
     int64_t stuck = (int64_t)s->local_queued,
-            most = s->local_bytes + u->bytes[MEMORY_SHARED_OUTPUT];
-    return memory_request(u, bytes,
-                          -u->bytes[MEMORY_READS] -
+            most = s->local_bytes + budget->bytes[MEMORY_SHARED_OUTPUT];
+    return memory_request(budget, bytes,
+                          -budget->bytes[MEMORY_READS] -
                               (stuck < most ? stuck : most)) == MEMORY_WAIT;
 }
 

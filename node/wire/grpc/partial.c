@@ -107,8 +107,9 @@ static void grpc_call_evict(struct grpc_partial *p)
  * limit is more than the usual eighth of the memory. */
 static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 {
-    const struct memory_budget *u = c->server->config.budget;
-    bool is_tight = u && u->share && u->share < GRPC_PARTIAL_BYTES_MIN;
+    const struct memory_budget *budget = c->server->config.budget;
+    bool is_tight =
+        budget && budget->share && budget->share < GRPC_PARTIAL_BYTES_MIN;
     size_t metadata = c->head_bytes ? GRPC_LONG_HEAD_BYTES : c->arena.used;
     return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
 }

@@ -19,12 +19,12 @@ enum {
 
 uint32_t grpc_upload_window(const struct grpc_server *s)
 {
-    const struct memory_budget *u = s->config.budget;
-    if (u == NULL || u->measure == NULL ||
-        u->share / WINDOWS > H2_STREAM_WINDOW_BYTES) {
+    const struct memory_budget *budget = s->config.budget;
+    if (budget == NULL || budget->measure == NULL ||
+        budget->share / WINDOWS > H2_STREAM_WINDOW_BYTES) {
         return H2_STREAM_WINDOW_BYTES;
     }
-    uint32_t bytes = (uint32_t)(u->share / WINDOWS);
+    uint32_t bytes = (uint32_t)(budget->share / WINDOWS);
     return bytes > WINDOW_BYTES_MIN ? bytes : WINDOW_BYTES_MIN;
 }
 
@@ -59,7 +59,7 @@ void grpc_upload_on_timer(void *server)
 {
     struct grpc_server *s = server;
     struct grpc_uploads *all = &s->uploads;
-    const struct memory_budget *u = s->config.budget;
+    const struct memory_budget *budget = s->config.budget;
     all->round++;
     list_each(it, next, &all->reserved)
     {
@@ -71,12 +71,12 @@ void grpc_upload_on_timer(void *server)
             c->conn->upload_round = all->round;
         }
     }
-    int64_t limit = memory_uploads_max(u);
+    int64_t limit = memory_uploads_max(budget);
     list_each(it, next, &all->waiting)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
         bool is_first = c->conn->upload_round != all->round;
-        if (u->uploads < limit + (is_first ? u->share / 4 : 0)) {
+        if (budget->uploads < limit + (is_first ? budget->share / 4 : 0)) {
             c->conn->upload_round = all->round;
             grpc_upload_admit(c);
         }

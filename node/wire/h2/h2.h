@@ -53,9 +53,9 @@ struct h2_chunk {
  * heap. */
 struct h2_chunk *h2_chunk_new(struct arena *a, size_t size);
 void h2_chunk_free(struct h2_chunk *c);
-/* Takes a reference to `tail`, and counts it in `u`, which may be NULL. */
+/* Takes a reference to `tail`, and counts it in `budget`, which may be NULL. */
 void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail,
-                       struct memory_budget *u);
+                       struct memory_budget *budget);
 
 /* The bytes to be sent. */
 static inline size_t h2_chunk_bytes(const struct h2_chunk *c)

@@ -21,11 +21,11 @@ struct h2_chunk *h2_chunk_new(struct arena *a, size_t size)
 }
 
 void h2_chunk_set_tail(struct h2_chunk *c, struct bytes *tail,
-                       struct memory_budget *u)
+                       struct memory_budget *budget)
 {
     c->tail = bytes_ref(tail);
-    c->budget = u;
-    memory_count_shared(u, tail);
+    c->budget = budget;
+    memory_count_shared(budget, tail);
 }
 
 void h2_chunk_free(struct h2_chunk *c)

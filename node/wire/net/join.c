@@ -25,7 +25,7 @@ struct side {
     struct buf out;    /* bytes to send to `conn` */
     bool is_paused;
     /* Only for a client of conn_decrypt(): */
-    struct memory_budget *limit;
+    struct memory_budget *budget;
     struct output_usage output;
     struct timer *timer; /* runs net_join_check_client() */
     bool is_checking;
@@ -45,7 +45,7 @@ static size_t net_join_unsent(const struct side *s)
 static void net_join_count_input(struct side *s)
 {
     size_t bytes = net_join_unsent(s->other);
-    memory_count(s->limit, MEMORY_INPUT,
+    memory_count(s->budget, MEMORY_INPUT,
                  (int64_t)bytes - (int64_t)s->input_bytes);
     s->input_bytes = bytes;
 }
@@ -53,7 +53,7 @@ static void net_join_count_input(struct side *s)
 static void net_join_count_unread(struct side *s)
 {
     s->output.bytes = net_join_unsent(s);
-    output_usage_report(s->limit, &s->output);
+    output_usage_report(s->budget, &s->output);
     net_join_count_input(s);
     bool must_check =
         s->output.bytes || s->input_bytes || s->is_paused || s->conn == NULL;
@@ -86,10 +86,10 @@ static void net_join_check_client(void *ctx)
         conn_close(s->other->conn, false);
     } else if (net_join_has_hung_up(s)) {
         conn_close(s->conn, false);
-    } else if (memory_pressure(s->limit) != PRESSURE_NONE &&
-               slow_reader_must_close(s->limit, &s->output,
+    } else if (memory_pressure(s->budget) != PRESSURE_NONE &&
+               slow_reader_must_close(s->budget, &s->output,
                                       s->queued - s->output.bytes)) {
-        slow_reader_log(s->limit, conn_remote(s->conn), s->output.bytes);
+        slow_reader_log(s->budget, conn_remote(s->conn), s->output.bytes);
         conn_close(s->conn, false);
     }
 }
@@ -104,7 +104,7 @@ static void net_join_on_data(void *ctx, struct slice data)
     to->conn->loop->backlog_bytes += data.size;
     conn_want_flush(to->conn);
     to->queued += data.size;
-    if (net_join_unsent(to) > (memory_pressure(to->limit) == PRESSURE_NONE
+    if (net_join_unsent(to) > (memory_pressure(to->budget) == PRESSURE_NONE
                                    ? conn_flush_bytes(to->conn)
                                    : 0)) {
         s->is_paused = true;
@@ -195,7 +195,7 @@ void conn_join(struct conn *a, struct conn *b)
     net_join_new(a, b);
 }
 
-struct conn *conn_decrypt(struct conn *c, struct memory_budget *u)
+struct conn *conn_decrypt(struct conn *c, struct memory_budget *budget)
 {
     static const struct conn_handler requests = {.on_data = net_join_on_data,
                                                  .on_flush = net_join_on_flush,
@@ -224,7 +224,7 @@ struct conn *conn_decrypt(struct conn *c, struct memory_budget *u)
     conn_set_handler(c, &requests, client);
     conn_set_client(c,
                     table_hash(address_strip_port(slice_str(conn_remote(c)))));
-    client->limit = u;
+    client->budget = budget;
     client->timer = timer_new(c->loop, net_join_check_client, client);
     setsockopt(fds[1], SOL_SOCKET, SO_SNDBUF, &(int){PAIR_BYTES}, sizeof(int));
     struct conn *plain = net_conn_new(c->loop, fds[1]);

@@ -210,8 +210,8 @@ int conn_detach_fd(struct conn *c);
  * itself, or one end of a socket pair. NULL: out of file descriptors; `c` is
  * closed. A half-close by the client is forwarded. Once `c` has
  * closed, the pair soon closes, even if its last bytes are unread. Bytes that
- * wait in either direction count in `u`, which may be NULL. */
-struct conn *conn_decrypt(struct conn *c, struct memory_budget *u);
+ * wait in either direction count in `budget`, which may be NULL. */
+struct conn *conn_decrypt(struct conn *c, struct memory_budget *budget);
 /* Moves a connection to another loop, whose thread then calls `arrived`. If
  * that is the connection's own loop, `arrived` runs immediately. Only on the
  * thread of the connection's loop and before any on_data. `arrived` is not

@@ -175,15 +175,15 @@ const char *liveness_find_leak(const struct node *n)
         return #counter; \
     }
     const struct api *a = n->api;
-    const struct memory_budget *u = &n->budget;
+    const struct memory_budget *budget = &n->budget;
     struct watch_stats watches;
     watch_get_stats(n->store.watch, &watches);
     CHECK(watches.stream_count || watches.watcher_count || watches.key_bytes);
     for (enum memory_kind kind = 0; kind < MEMORY_KINDS; kind++) {
-        CHECK(kind != MEMORY_STORE && u->bytes[kind]);
+        CHECK(kind != MEMORY_STORE && budget->bytes[kind]);
     }
-    CHECK(u->queued || u->holders || u->accounts.count);
-    CHECK(u->promised || u->uploads);
+    CHECK(budget->queued || budget->holders || budget->accounts.count);
+    CHECK(budget->promised || budget->uploads);
     CHECK(a->writes->gate.work || a->writes->memory || a->writes->space);
     CHECK(!list_empty(&a->calls->unary) || !list_empty(&a->calls->streams));
     CHECK(!list_empty(&a->waits) || !list_empty(&a->calls->detached));

@@ -10,107 +10,110 @@ enum { MAX = 1 << 20 };
 
 static void limits(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage c = {.bytes = MAX};
-    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
-    output_usage_report(&u, &c);
-    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
-    memory_count(&u, MEMORY_READS, 1);
-    assert_true(!memory_admits_read(&u) &&
-                memory_pressure(&u) == PRESSURE_NONE);
-    memory_count(&u, MEMORY_READS, -1);
-    memory_count(&u, MEMORY_OUTPUT, 1);
-    assert_true(!memory_admits_read(&u) &&
-                memory_pressure(&u) != PRESSURE_NONE);
+    assert_true(memory_admits_read(&budget) &&
+                memory_pressure(&budget) == PRESSURE_NONE);
+    output_usage_report(&budget, &c);
+    assert_true(memory_admits_read(&budget) &&
+                memory_pressure(&budget) == PRESSURE_NONE);
+    memory_count(&budget, MEMORY_READS, 1);
+    assert_true(!memory_admits_read(&budget) &&
+                memory_pressure(&budget) == PRESSURE_NONE);
+    memory_count(&budget, MEMORY_READS, -1);
+    memory_count(&budget, MEMORY_OUTPUT, 1);
+    assert_true(!memory_admits_read(&budget) &&
+                memory_pressure(&budget) != PRESSURE_NONE);
     assert_true(memory_admits_read(NULL) &&
                 memory_pressure(NULL) == PRESSURE_NONE);
-    u.share = 0;
-    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
+    budget.share = 0;
+    assert_true(memory_admits_read(&budget) &&
+                memory_pressure(&budget) == PRESSURE_NONE);
 }
 
 /* Small changes are not reported, so that short answers cost nothing. */
 static void reports(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage c = {.bytes = ADMIT_SMALL_BYTES - 1};
-    output_usage_report(&u, &c);
-    assert_int_equal(u.bytes[MEMORY_OUTPUT] + u.holders, 0);
+    output_usage_report(&budget, &c);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT] + budget.holders, 0);
     c.bytes++;
-    output_usage_report(&u, &c);
-    assert_int_equal(u.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
-    assert_int_equal(u.holders, 1);
+    output_usage_report(&budget, &c);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
+    assert_int_equal(budget.holders, 1);
     c.bytes = 1;
-    output_usage_report(&u, &c);
-    assert_int_equal(u.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
+    output_usage_report(&budget, &c);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
     c.bytes = 0;
-    output_usage_report(&u, &c);
-    assert_int_equal(u.bytes[MEMORY_OUTPUT] + u.holders, 0);
+    output_usage_report(&budget, &c);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT] + budget.holders, 0);
 }
 
 /* Only a connection that is not read, and has its share or more, is closed. */
 static void stalled(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage large = {.bytes = MAX}, small = {.bytes = MAX / 2},
                         reading = {.bytes = MAX};
-    output_usage_report(&u, &large);
-    output_usage_report(&u, &small);
-    output_usage_report(&u, &reading);
+    output_usage_report(&budget, &large);
+    output_usage_report(&budget, &small);
+    output_usage_report(&budget, &reading);
     for (uint64_t i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS + 1; i++) {
         bool is_last = i == ADMIT_STALL_MS / ADMIT_CHECK_MS + 1;
-        memory_note_wait(&u);
-        assert_int_equal(slow_reader_must_close(&u, &large, 7), is_last);
-        assert_false(slow_reader_must_close(&u, &small, 7));
-        assert_false(slow_reader_must_close(&u, &reading, i));
+        memory_note_wait(&budget);
+        assert_int_equal(slow_reader_must_close(&budget, &large, 7), is_last);
+        assert_false(slow_reader_must_close(&budget, &small, 7));
+        assert_false(slow_reader_must_close(&budget, &reading, i));
     }
 }
 
 static void shared_events_do_not_hide_a_stalled_connection(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage own[2] = {{.bytes = MAX}, {.bytes = MAX}};
     struct output_usage waiting = {.bytes = 4 * MAX, .shared = 4 * MAX};
-    output_usage_report(&u, &own[0]);
-    output_usage_report(&u, &own[1]);
-    output_usage_report(&u, &waiting);
+    output_usage_report(&budget, &own[0]);
+    output_usage_report(&budget, &own[1]);
+    output_usage_report(&budget, &waiting);
     for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
-        memory_note_wait(&u);
-        assert_int_equal(slow_reader_must_close(&u, &own[0], 0),
+        memory_note_wait(&budget);
+        assert_int_equal(slow_reader_must_close(&budget, &own[0], 0),
                          i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
     }
 }
 
 static void held_back_output_does_not_hide_a_stalled_connection(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage stalled = {.bytes = MAX}, waiting = {.bytes = 2 * MAX};
-    output_usage_report(&u, &stalled);
-    output_usage_report(&u, &waiting);
+    output_usage_report(&budget, &stalled);
+    output_usage_report(&budget, &waiting);
     waiting.is_held_back = true;
-    output_usage_report(&u, &waiting);
-    assert_int_equal(memory_unread(&u), 3 * MAX);
+    output_usage_report(&budget, &waiting);
+    assert_int_equal(memory_unread(&budget), 3 * MAX);
     for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
-        memory_note_wait(&u);
-        assert_int_equal(slow_reader_must_close(&u, &stalled, 0),
+        memory_note_wait(&budget);
+        assert_int_equal(slow_reader_must_close(&budget, &stalled, 0),
                          i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
     }
     waiting.bytes = 0;
-    output_usage_report(&u, &waiting);
-    assert_int_equal(memory_unread(&u), MAX);
-    assert_int_equal(u.holders, 1);
+    output_usage_report(&budget, &waiting);
+    assert_int_equal(memory_unread(&budget), MAX);
+    assert_int_equal(budget.holders, 1);
 }
 
 /* Returns the number of checks until the connection is closed; 0: never. */
 static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage c = {.bytes = 2 * MAX};
-    output_usage_report(&u, &c);
+    output_usage_report(&budget, &c);
     for (int i = 1; i < 1000; i++) {
         if (do_others_wait) {
-            memory_note_wait(&u);
+            memory_note_wait(&budget);
         }
-        if (slow_reader_must_close(&u, &c, i * bytes_per_check)) {
+        if (slow_reader_must_close(&budget, &c, i * bytes_per_check)) {
             return i;
         }
     }
@@ -130,43 +133,45 @@ static void a_slow_reader_is_closed_only_while_others_wait(void **state)
 static void hard_pressure_closes_even_a_client_that_reads(void **state)
 {
     enum { CHECKS = ADMIT_STALL_MS / ADMIT_CHECK_MS };
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct output_usage c = {.bytes = 2 * MAX}, idle = {.bytes = MAX};
-    memory_count(&u, MEMORY_CALLS, 4 * MAX);
-    assert_int_equal(memory_for_responses(&u), MAX);
-    assert_int_equal(memory_pressure(&u), PRESSURE_NONE);
-    output_usage_report(&u, &c);
-    assert_int_equal(memory_pressure(&u), PRESSURE_HARD);
+    memory_count(&budget, MEMORY_CALLS, 4 * MAX);
+    assert_int_equal(memory_for_responses(&budget), MAX);
+    assert_int_equal(memory_pressure(&budget), PRESSURE_NONE);
+    output_usage_report(&budget, &c);
+    assert_int_equal(memory_pressure(&budget), PRESSURE_HARD);
     for (uint64_t i = 1; i <= CHECKS + 1; i++) {
-        assert_int_equal(slow_reader_must_close(&u, &c, i), i > CHECKS);
+        assert_int_equal(slow_reader_must_close(&budget, &c, i), i > CHECKS);
     }
-    output_usage_report(&u, &idle);
-    assert_false(slow_reader_must_close(&u, &idle, 0));
-    assert_true(slow_reader_must_close(&u, &idle, 0));
-    memory_count(&u, MEMORY_CALLS, -4 * MAX);
-    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
-    assert_false(slow_reader_must_close(&u, &c, 9));
+    output_usage_report(&budget, &idle);
+    assert_false(slow_reader_must_close(&budget, &idle, 0));
+    assert_true(slow_reader_must_close(&budget, &idle, 0));
+    memory_count(&budget, MEMORY_CALLS, -4 * MAX);
+    assert_int_equal(memory_pressure(&budget), PRESSURE_SOFT);
+    assert_false(slow_reader_must_close(&budget, &c, 9));
 }
 
 static void each_tenant_has_its_own_budget(void **state)
 {
-    struct memory_budget u = {.share = MAX};
+    struct memory_budget budget = {.share = MAX};
     struct memory_holder first = {0}, second = {0};
     struct account_request large = {1, MEMORY_CALLS}, other = {2, MEMORY_CALLS},
                            small = {1, MEMORY_CALLS, .is_small = true};
-    account_hold(&u, &first, 1, MEMORY_CALLS, MAX);
-    assert_true(account_allows(&u, &large));
-    account_hold(&u, &second, 1, MEMORY_CALLS, 1);
-    assert_false(account_allows(&u, &large));
-    assert_true(account_allows(&u, &small) && account_allows(&u, &other));
+    account_hold(&budget, &first, 1, MEMORY_CALLS, MAX);
+    assert_true(account_allows(&budget, &large));
+    account_hold(&budget, &second, 1, MEMORY_CALLS, 1);
+    assert_false(account_allows(&budget, &large));
+    assert_true(account_allows(&budget, &small) &&
+                account_allows(&budget, &other));
     account_release(&second, MEMORY_CALLS);
     /* With more than two shares in use, only light tenants get more. */
-    account_hold(&u, &second, 3, MEMORY_CALLS, MAX + 1);
-    assert_true(!account_allows(&u, &small) && account_allows(&u, &other));
+    account_hold(&budget, &second, 3, MEMORY_CALLS, MAX + 1);
+    assert_true(!account_allows(&budget, &small) &&
+                account_allows(&budget, &other));
     account_release(&first, MEMORY_CALLS);
     account_release(&second, MEMORY_CALLS);
-    assert_int_equal(memory_counted(&u), 0);
-    assert_int_equal(u.accounts.count, 0);
+    assert_int_equal(memory_counted(&budget), 0);
+    assert_int_equal(budget.accounts.count, 0);
 }
 
 static int64_t free_bytes;
@@ -178,37 +183,38 @@ static int64_t measure(int64_t wanted)
 
 static void budgets_apply_only_with_limits(void **state)
 {
-    struct memory_budget u = {
+    struct memory_budget budget = {
         .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = 2 * MAX;
-    assert_true(memory_admits_read(&u) && memory_pressure(&u) == PRESSURE_NONE);
-    assert_int_equal(memory_for_responses(&u), 2 * MAX);
-    assert_true(memory_allows(&u, MEMORY_LASTING, MAX, false));
-    assert_false(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
+    assert_true(memory_admits_read(&budget) &&
+                memory_pressure(&budget) == PRESSURE_NONE);
+    assert_int_equal(memory_for_responses(&budget), 2 * MAX);
+    assert_true(memory_allows(&budget, MEMORY_LASTING, MAX, false));
+    assert_false(memory_allows(&budget, MEMORY_LARGE_REQUEST, MAX, false));
     free_bytes = 4 * MAX;
-    assert_true(memory_allows(&u, MEMORY_LARGE_REQUEST, MAX, false));
-    u.has_limits = true;
-    assert_false(memory_admits_read(&u) ||
-                 memory_pressure(&u) == PRESSURE_NONE);
-    assert_int_equal(memory_for_responses(&u), -MAX);
-    assert_false(memory_allows(&u, MEMORY_LASTING, MAX, false));
+    assert_true(memory_allows(&budget, MEMORY_LARGE_REQUEST, MAX, false));
+    budget.has_limits = true;
+    assert_false(memory_admits_read(&budget) ||
+                 memory_pressure(&budget) == PRESSURE_NONE);
+    assert_int_equal(memory_for_responses(&budget), -MAX);
+    assert_false(memory_allows(&budget, MEMORY_LASTING, MAX, false));
 }
 
 static void reads_wait_before_anything_is_rejected(void **state)
 {
-    struct memory_budget u = {
+    struct memory_budget budget = {
         .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = MAX - 1;
-    assert_false(memory_pressure(&u) == PRESSURE_NONE);
+    assert_false(memory_pressure(&budget) == PRESSURE_NONE);
     for (int use = MEMORY_LASTING; use >= MEMORY_SMALL_REQUEST; use--) {
-        assert_true(memory_allows(&u, use, MAX, true));
-        assert_true(atomic_exchange(&u.waits, 0) > 0);
-        assert_false(memory_pressure(&u) == PRESSURE_HARD);
+        assert_true(memory_allows(&budget, use, MAX, true));
+        assert_true(atomic_exchange(&budget.waits, 0) > 0);
+        assert_false(memory_pressure(&budget) == PRESSURE_HARD);
         free_bytes = MAX / 4 * use - 1;
-        assert_false(memory_allows(&u, use, MAX, true));
-        assert_true(memory_allows(&u, use, 1000, true));
+        assert_false(memory_allows(&budget, use, MAX, true));
+        assert_true(memory_allows(&budget, use, 1000, true));
     }
-    assert_true(memory_pressure(&u) == PRESSURE_HARD);
+    assert_true(memory_pressure(&budget) == PRESSURE_HARD);
 }
 
 static void refusals_form_a_series_until_they_pause(void **state)
@@ -228,45 +234,45 @@ static void refusals_form_a_series_until_they_pause(void **state)
 
 static void follows_memory(void **state)
 {
-    struct memory_budget u;
-    process_budget_init(&u);
-    assert_int_equal(u.share, machine_memory_bytes() / 8);
-    assert_true(u.share > 0);
+    struct memory_budget budget;
+    process_budget_init(&budget);
+    assert_int_equal(budget.share, machine_memory_bytes() / 8);
+    assert_true(budget.share > 0);
 }
 
 static void many_tenants_within_their_budgets_need_free_memory(void **state)
 {
-    struct memory_budget u = {
+    struct memory_budget budget = {
         .share = MAX, .measure = measure, .has_limits = true};
     const struct account_request large = {1, MEMORY_CALLS},
                                  small = {1, MEMORY_CALLS, .is_small = true};
     free_bytes = 0;
-    memory_count(&u, MEMORY_CALLS, 2 * MAX);
-    assert_true(account_allows(&u, &large));
-    memory_count(&u, MEMORY_CALLS, 1);
-    assert_false(account_allows(&u, &large));
-    assert_true(account_allows(&u, &small));
+    memory_count(&budget, MEMORY_CALLS, 2 * MAX);
+    assert_true(account_allows(&budget, &large));
+    memory_count(&budget, MEMORY_CALLS, 1);
+    assert_false(account_allows(&budget, &large));
+    assert_true(account_allows(&budget, &small));
     free_bytes = MAX;
-    assert_true(account_allows(&u, &large));
+    assert_true(account_allows(&budget, &large));
 }
 
 static void many_tenants_do_not_cause_hard_pressure(void **state)
 {
     enum { TENANTS = 400, BYTES = 3 << 20 };
     static struct memory_holder held[TENANTS];
-    struct memory_budget u = {.share = 16 << 20};
-    for (int i = 0; i < TENANTS && memory_allowance(&u) >= BYTES; i++) {
-        u.allowances++;
-        memory_count(&u, MEMORY_OUTPUT, BYTES);
+    struct memory_budget budget = {.share = 16 << 20};
+    for (int i = 0; i < TENANTS && memory_allowance(&budget) >= BYTES; i++) {
+        budget.allowances++;
+        memory_count(&budget, MEMORY_OUTPUT, BYTES);
     }
-    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
-    u.bytes[MEMORY_OUTPUT] = 0;
-    for (uint64_t i = 0; i < TENANTS && account_allows_http_output(&u, i);
+    assert_int_equal(memory_pressure(&budget), PRESSURE_SOFT);
+    budget.bytes[MEMORY_OUTPUT] = 0;
+    for (uint64_t i = 0; i < TENANTS && account_allows_http_output(&budget, i);
          i++) {
-        account_hold(&u, &held[i], i, MEMORY_HTTP_OUTPUT, BYTES);
-        memory_count(&u, MEMORY_OUTPUT, BYTES);
+        account_hold(&budget, &held[i], i, MEMORY_HTTP_OUTPUT, BYTES);
+        memory_count(&budget, MEMORY_OUTPUT, BYTES);
     }
-    assert_int_equal(memory_pressure(&u), PRESSURE_SOFT);
+    assert_int_equal(memory_pressure(&budget), PRESSURE_SOFT);
     for (int i = 0; i < TENANTS; i++) {
         account_release(&held[i], MEMORY_HTTP_OUTPUT);
     }

@@ -305,23 +305,23 @@ static void list_one_key(struct gateway_call *c, const char *key,
 
 static void a_waiting_list_keeps_only_what_is_counted(void **state)
 {
-    struct memory_budget u = {.share = 1 << 20};
+    struct memory_budget budget = {.share = 1 << 20};
     struct answer a;
-    fixture->gateway->config.budget = &u;
+    fixture->gateway->config.budget = &budget;
     begin(&a, "GET", "/kv/a/?recurse&values", no_headers);
     key_list(a.call);
     list_one_key(a.call, "a/1", 20000);
     assert_int_equal(a.body.size, 0);
-    assert_int_equal(u.bytes[MEMORY_CALLS], a.call->answer.capacity);
+    assert_int_equal(budget.bytes[MEMORY_CALLS], a.call->answer.capacity);
     /* The response begins early when memory is short. */
-    u.bytes[MEMORY_OUTPUT] = 4 * u.share;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share;
     list_one_key(a.call, "a/2", 10);
     assert_true(a.body.size > 20000);
-    u.bytes[MEMORY_OUTPUT] = 0;
+    budget.bytes[MEMORY_OUTPUT] = 0;
     list_one_key(a.call, "a/3", 20000);
     assert_true(a.body.size > 40000);
     assert_int_equal(a.call->answer.capacity, 0);
-    assert_int_equal(u.bytes[MEMORY_CALLS], 0);
+    assert_int_equal(budget.bytes[MEMORY_CALLS], 0);
     gateway_cancel(a.call);
     buf_release(&a.body);
     fixture->gateway->config.budget = NULL;

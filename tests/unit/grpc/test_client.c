@@ -462,12 +462,12 @@ static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
     bytes_unref(shared_answer);
 }
 
-static void expect_shared_answer(struct fixture *f, struct memory_budget *u,
-                                 size_t size)
+static void expect_shared_answer(struct fixture *f,
+                                 struct memory_budget *budget, size_t size)
 {
     struct answer a = fresh(f);
     struct grpc_channel *ch = grpc_channel_new_local(f->loop, f->server);
-    f->server->config.budget = u;
+    f->server->config.budget = budget;
     custom = send_shared;
     shared_answer = bytes_new(size);
     memset(shared_answer->data, 0, size);

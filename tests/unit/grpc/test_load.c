@@ -432,11 +432,12 @@ one_large_request_may_arrive_however_full_the_memory_is(void **state)
     enum { SIZE = 1 << 20 };
     struct fixture *f = *state;
     struct grpc_server *s = f->server;
-    struct memory_budget *before = s->config.budget, u = {.share = 8 * SIZE};
+    struct memory_budget *before = s->config.budget,
+                         budget = {.share = 8 * SIZE};
     struct grpc_partial large[2] = {0};
-    s->config.budget = &u;
+    s->config.budget = &budget;
     s->partial_bytes_max = 8 * SIZE;
-    memory_count(&u, MEMORY_CONNECTIONS, 5 * u.share);
+    memory_count(&budget, MEMORY_CONNECTIONS, 5 * budget.share);
     assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
     assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
     grpc_server_count_partial(s, &large[0], 0, NULL);
@@ -450,12 +451,12 @@ static void waiting_bodies_leave_the_reserve_when_memory_fills(void **state)
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
     struct memory_budget *before = s->config.budget,
-                         u = {.share = MOST * SIZE / 2};
+                         budget = {.share = MOST * SIZE / 2};
     struct grpc_partial waiting = {0}, small = {0};
-    s->config.budget = &u;
+    s->config.budget = &budget;
     s->partial_bytes_max = MOST * SIZE;
     assert_true(grpc_server_count_partial(s, &waiting, MOST * SIZE, NULL));
-    memory_count(&u, MEMORY_CONNECTIONS, 4 * u.share);
+    memory_count(&budget, MEMORY_CONNECTIONS, 4 * budget.share);
     assert_true(grpc_server_count_partial(s, &small, SIZE, evict_nothing));
     grpc_partial_evict(s);
     assert_int_equal(small.bytes, SIZE);
@@ -721,14 +722,14 @@ static void small_requests_get_half_while_the_memory_is_full(void **state)
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
     struct memory_budget *before = s->config.budget,
-                         u = {.share = MOST * SIZE / 2,
-                              .measure = measure_enough,
-                              .has_limits = true};
+                         budget = {.share = MOST * SIZE / 2,
+                                   .measure = measure_enough,
+                                   .has_limits = true};
     struct grpc_partial p[MOST + 1] = {0};
     int count = 0;
-    s->config.budget = &u;
+    s->config.budget = &budget;
     s->partial_bytes_max = MOST * SIZE;
-    memory_count(&u, MEMORY_CALLS, 4 * u.share);
+    memory_count(&budget, MEMORY_CALLS, 4 * budget.share);
     while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
         assert_true(++count < MOST);
     }

@@ -336,20 +336,20 @@ static void test_a_server_that_does_not_read_sees_its_client_leave(void **state)
 
 static void test_only_buffered_input_is_counted(void **state)
 {
-    struct memory_budget u = {0};
+    struct memory_budget budget = {0};
     connect_both();
-    int plain = conn_detach_fd(conn_decrypt(far.conn, &u));
+    int plain = conn_detach_fd(conn_decrypt(far.conn, &budget));
     uv_run(loop_uv(loop), UV_RUN_NOWAIT);
-    assert_int_equal(u.bytes[MEMORY_INPUT], 0);
+    assert_int_equal(budget.bytes[MEMORY_INPUT], 0);
     near.to_send = MUCH;
     conn_want_flush(near.conn);
     while (!far.conn->is_paused) {
         uv_run(loop_uv(loop), UV_RUN_ONCE);
     }
-    assert_in_range(u.bytes[MEMORY_INPUT], 1, MUCH / 4);
+    assert_in_range(budget.bytes[MEMORY_INPUT], 1, MUCH / 4);
     close(plain);
     turn_until(&near.closed);
-    assert_int_equal(u.bytes[MEMORY_INPUT], 0);
+    assert_int_equal(budget.bytes[MEMORY_INPUT], 0);
 }
 
 /* No later byte arrives to reveal those that a session has read ahead. */
