@@ -42,7 +42,7 @@ int api_charge(struct grpc_call *call, uint64_t bytes)
     struct api *a = api_of(call);
     const struct memory_budget *b = a->config.budget;
     /* Below the smallest budget, there is nothing to check. */
-    if (b && b->bytes[MEMORY_CALLS] > b->share / ADMIT_CROWDED_DIVISOR &&
+    if (b && b->bytes[MEMORY_CALLS] > b->unit / ADMIT_CROWDED_DIVISOR &&
         !api_charge_fits(call, bytes)) {
         const struct api_tenant *t = api_charged_tenant(call);
         struct buf *text = api_tenant_refusal(a, API_LIMIT_MEMORY);

@@ -25,11 +25,11 @@ uint64_t api_entry_memory_max(const struct api *a)
     }
     /* Asking for most of the memory makes a large process return what it has
      * freed. */
-    int64_t bytes = budget->measure(5 * budget->share) + memory_unread(budget) +
+    int64_t bytes = budget->measure(5 * budget->unit) + memory_unread(budget) +
                     budget->bytes[MEMORY_READS] +
                     (int64_t)mvcc_flushing_bytes(*a->mvcc);
     /* Watches and connections leave an eighth, including the reserve. */
-    return (uint64_t)(bytes > budget->share ? bytes : budget->share);
+    return (uint64_t)(bytes > budget->unit ? bytes : budget->unit);
 }
 
 enum memory_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
@@ -96,12 +96,12 @@ static uint64_t api_memory_of_next_entry(struct api *a)
 bool api_can_apply(struct api *a)
 {
     const struct memory_budget *budget = a->config.budget;
-    if (budget == NULL || budget->share == 0 || *a->mvcc == NULL) {
+    if (budget == NULL || budget->unit == 0 || *a->mvcc == NULL) {
         return true;
     }
     bool must_flush =
-        budget->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)budget->share;
-    bool is_at_risk = must_flush || memory_unread(budget) > budget->share;
+        budget->measure && mvcc_delta_bytes(*a->mvcc) > (uint64_t)budget->unit;
+    bool is_at_risk = must_flush || memory_unread(budget) > budget->unit;
     if (!is_at_risk && a->writes->next.index == 0) {
         return true;
     }
@@ -111,5 +111,5 @@ bool api_can_apply(struct api *a)
     return a->writes->next.memory <= ADMIT_LARGE_BYTES ||
            (memory_pressure(budget) != PRESSURE_HARD &&
             (!must_flush ||
-             memory_reclaim(budget, budget->share) >= budget->share));
+             memory_reclaim(budget, budget->unit) >= budget->unit));
 }

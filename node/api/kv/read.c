@@ -224,9 +224,9 @@ static void api_read_finish(struct read_call *r, int err)
 static bool api_read_exceeds_http_budget(const struct read_call *r)
 {
     const struct memory_budget *budget = r->ranges.parts.budget;
-    return grpc_call_is_local(r->base.call) && budget && budget->share &&
+    return grpc_call_is_local(r->base.call) && budget && budget->unit &&
            memory_is_strict(budget) &&
-           r->ranges.parts.size > (uint64_t)budget->share / 2;
+           r->ranges.parts.size > (uint64_t)budget->unit / 2;
 }
 
 /* True: the call has its response, waits for memory, or an I/O thread has taken

@@ -118,7 +118,7 @@ int api_watch_check_size(const struct api *a, size_t size)
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */
     if (size > WATCH_SHORT_BYTES_MAX && budget && memory_is_strict(budget) &&
-        stats.long_key_bytes + size > (uint64_t)budget->share / 2) {
+        stats.long_key_bytes + size > (uint64_t)budget->unit / 2) {
         return API_WATCH_KEYS_TOO_LARGE;
     }
     return memory_allows(budget, MEMORY_LASTING, watch_memory_bytes(&stats),

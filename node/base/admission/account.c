@@ -87,10 +87,10 @@ static uint64_t account_without(uint64_t sum, const struct account_request *r)
 
 bool account_allows(struct memory_budget *b, const struct account_request *r)
 {
-    if (b == NULL || b->share == 0) {
+    if (b == NULL || b->unit == 0) {
         return true;
     }
-    uint64_t total = (uint64_t)b->bytes[r->kind], limit = (uint64_t)b->share;
+    uint64_t total = (uint64_t)b->bytes[r->kind], limit = (uint64_t)b->unit;
     uint64_t own = account_without(account_bytes(b, r->owner, r->kind), r);
     bool is_crowded = total > 2 * limit;
     limit /= is_crowded ? ADMIT_CROWDED_DIVISOR : 1;

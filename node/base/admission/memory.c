@@ -7,7 +7,7 @@
 
 static bool memory_is_unlimited(const struct memory_budget *b)
 {
-    return b == NULL || b->share == 0;
+    return b == NULL || b->unit == 0;
 }
 
 static uint64_t memory_now_ms(const struct memory_budget *b)
@@ -17,13 +17,13 @@ static uint64_t memory_now_ms(const struct memory_budget *b)
 
 static int64_t memory_half(const struct memory_budget *b)
 {
-    return b->share * ADMIT_SHARE_DIVISOR / 2;
+    return b->unit * ADMIT_SHARE_DIVISOR / 2;
 }
 
 /* Responses may always use this much. It is also the unit of the margins. */
 static int64_t memory_reserve(const struct memory_budget *b)
 {
-    return b->share / ADMIT_RESERVE_DIVISOR;
+    return b->unit / ADMIT_RESERVE_DIVISOR;
 }
 
 /* ---- what is left ---- */
@@ -35,7 +35,7 @@ static int64_t memory_responses(const struct memory_budget *b)
 
 int64_t memory_counted(const struct memory_budget *b)
 {
-    int64_t sum = min_i64(b->bytes[MEMORY_STORE], b->share);
+    int64_t sum = min_i64(b->bytes[MEMORY_STORE], b->unit);
     for (enum memory_kind kind = 0; kind < MEMORY_STORE; kind++) {
         sum += b->bytes[kind];
     }
@@ -44,20 +44,20 @@ int64_t memory_counted(const struct memory_budget *b)
 
 bool memory_is_full(const struct memory_budget *b)
 {
-    return b && b->share && memory_counted(b) >= memory_half(b) + b->share;
+    return b && b->unit && memory_counted(b) >= memory_half(b) + b->unit;
 }
 
-/* An estimate leaves three shares for the log, leases and the allocator. */
+/* An estimate leaves three units for the log, leases and the allocator. */
 static int64_t memory_measure(const struct memory_budget *b, int64_t wanted)
 {
     int64_t promised = b->promised;
     return b->measure ? b->measure(wanted + promised) - promised
-                      : memory_half(b) + b->share - memory_counted(b);
+                      : memory_half(b) + b->unit - memory_counted(b);
 }
 
 int64_t memory_available(const struct memory_budget *b)
 {
-    return memory_is_unlimited(b) ? UNLIMITED : memory_measure(b, b->share);
+    return memory_is_unlimited(b) ? UNLIMITED : memory_measure(b, b->unit);
 }
 
 int64_t memory_reclaim(const struct memory_budget *b, int64_t wanted)
@@ -83,7 +83,7 @@ int64_t memory_for_responses(const struct memory_budget *b)
 
 int64_t memory_headroom(const struct memory_budget *b, uint64_t tenants)
 {
-    int64_t kept = b->share / 2, left = memory_for_responses(b);
+    int64_t kept = b->unit / 2, left = memory_for_responses(b);
     bool are_few = (int64_t)tenants <= kept / ADMIT_LARGE_BYTES + 2;
     return are_few ? max_i64(left, ADMIT_LARGE_BYTES) : left - kept;
 }
@@ -99,7 +99,7 @@ uint64_t memory_allowance(const struct memory_budget *b)
 /* Half of the memory is the largest margin, and a request is copied twice. */
 int64_t memory_uploads_max(const struct memory_budget *b)
 {
-    return max_i64((memory_available(b) - memory_half(b)) / 3, b->share / 2);
+    return max_i64((memory_available(b) - memory_half(b)) / 3, b->unit / 2);
 }
 
 /* ---- pressure ---- */
@@ -114,13 +114,13 @@ static int64_t memory_requested(const struct memory_budget *b)
 enum memory_pressure memory_pressure_of(const struct memory_budget *b,
                                         int64_t responses)
 {
-    if (b->share == 0 || responses <= memory_reserve(b)) {
+    if (b->unit == 0 || responses <= memory_reserve(b)) {
         return PRESSURE_NONE;
     }
     /* The margin has to last until slow readers are disconnected. */
-    bool is_over_budget = responses > b->share;
+    bool is_over_budget = responses > b->unit;
     int64_t margin =
-        (is_over_budget ? 2 * b->share : responses) + memory_requested(b);
+        (is_over_budget ? 2 * b->unit : responses) + memory_requested(b);
     int64_t available = memory_measure(b, margin);
     if (available < 0 || (responses > memory_half(b) && memory_is_strict(b))) {
         return PRESSURE_HARD;
@@ -133,8 +133,8 @@ enum memory_pressure memory_pressure_of(const struct memory_budget *b,
 bool memory_admits_read(const struct memory_budget *b)
 {
     int64_t responses = b ? memory_responses(b) : 0;
-    return responses == 0 || b->share == 0 ||
-           (b->bytes[MEMORY_READS] <= b->share &&
+    return responses == 0 || b->unit == 0 ||
+           (b->bytes[MEMORY_READS] <= b->unit &&
             memory_pressure_of(b, responses) == PRESSURE_NONE);
 }
 
@@ -149,11 +149,11 @@ int64_t memory_margin(const struct memory_budget *b, enum memory_use use,
     if (use == MEMORY_SMALL_REQUEST) {
         return is_in_budget ? 0 : memory_reserve(b);
     }
-    /* Large requests leave a share each for their copies in the log and the
+    /* Large requests leave a unit each for their copies in the log and the
      * store, and for the entries of other members. */
     return is_in_budget ? memory_reserve(b)
-                        : max_i64(3 * b->share, min_i64(ADMIT_WRITE_PATH_BYTES,
-                                                        memory_half(b)));
+                        : max_i64(3 * b->unit, min_i64(ADMIT_WRITE_PATH_BYTES,
+                                                       memory_half(b)));
 }
 
 bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
@@ -164,13 +164,13 @@ bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
     }
     if (memory_is_unlimited(b) ||
         used <=
-            (uint64_t)b->share / (ADMIT_LIGHT_DIVISOR / ADMIT_SHARE_DIVISOR)) {
+            (uint64_t)b->unit / (ADMIT_LIGHT_DIVISOR / ADMIT_SHARE_DIVISOR)) {
         return true;
     }
     int64_t margin = memory_margin(b, use, is_in_budget);
-    int64_t available = memory_measure(b, margin + b->share);
+    int64_t available = memory_measure(b, margin + b->unit);
     /* Stalled readers give up their memory before this has to fail. */
-    if (available < margin + b->share) {
+    if (available < margin + b->unit) {
         memory_note_wait(b);
     }
     return available >= margin;

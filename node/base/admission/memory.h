@@ -16,8 +16,8 @@
 #include "thresholds.h"
 
 struct memory_budget {
-    /* An eighth of the memory, and the unit of all budgets; 0: no limit. */
-    int64_t share;
+    /* The memory unit in bytes; see ADMIT_MEMORY_UNITS. 0: no limit. */
+    int64_t unit;
     /* See heap_free_bytes(). If this is NULL, the free memory is estimated from
      * `bytes`, and the process is strict. */
     int64_t (*measure)(int64_t wanted);
@@ -81,7 +81,7 @@ static inline int64_t memory_unread(const struct memory_budget *b)
     return b->bytes[MEMORY_OUTPUT] + b->bytes[MEMORY_SHARED_OUTPUT];
 }
 
-/* All kinds together. The store counts only up to a share, because a slow flush
+/* All kinds together. The store counts only up to a unit, because a slow flush
  * alone must not make requests fail. `b` must not be NULL. */
 int64_t memory_counted(const struct memory_budget *b);
 bool memory_is_full(const struct memory_budget *b); /* 5/8 is counted */
@@ -124,11 +124,11 @@ static inline enum memory_pressure
 memory_pressure(const struct memory_budget *b)
 {
     uint64_t unread = b ? (uint64_t)memory_unread(b) : 0;
-    return b && unread * ADMIT_RESERVE_DIVISOR > (uint64_t)b->share
+    return b && unread * ADMIT_RESERVE_DIVISOR > (uint64_t)b->unit
                ? memory_pressure_of(b, (int64_t)unread)
                : PRESSURE_NONE;
 }
-/* Whether another large read may begin: the unfinished ones are within a share,
+/* Whether another large read may begin: the unfinished ones are within a unit,
  * and would cause no pressure if they were sent now. */
 bool memory_admits_read(const struct memory_budget *b);
 

@@ -56,7 +56,7 @@ bool slow_reader_must_close(const struct memory_budget *b,
     int64_t unshared = b->bytes[MEMORY_OUTPUT];
     bool is_large =
         scaled >= b->queued ||
-        (unshared > b->share && (int64_t)c->reported_own * holders >= unshared);
+        (unshared > b->unit && (int64_t)c->reported_own * holders >= unshared);
     bool is_needed =
         is_awaited ||
         memory_for_responses(b) < memory_margin(b, MEMORY_LARGE_REQUEST, true);

@@ -9,7 +9,7 @@ static bool write_gate_excuses_lag(const struct write_gate *g,
                                    const struct write_cost *cost)
 {
     return cost->is_late && g->peer_flush_lag == 0 && !memory_is_strict(b) &&
-           memory_available(b) >= 2 * b->share + (int64_t)cost->memory;
+           memory_available(b) >= 2 * b->unit + (int64_t)cost->memory;
 }
 
 enum write_verdict write_gate_check(const struct write_gate *g,
@@ -50,7 +50,7 @@ bool write_gate_admit_entry(const struct write_gate *g,
 bool write_gate_store_lags(const struct memory_budget *b, bool is_flushing)
 {
     int64_t bytes = b->bytes[MEMORY_STORE],
-            reserve = b->share / ADMIT_RESERVE_DIVISOR;
-    return b->share && (bytes >= b->share || (is_flushing && bytes >= reserve &&
-                                              memory_available(b) < reserve));
+            reserve = b->unit / ADMIT_RESERVE_DIVISOR;
+    return b->unit && (bytes >= b->unit || (is_flushing && bytes >= reserve &&
+                                            memory_available(b) < reserve));
 }

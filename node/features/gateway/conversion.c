@@ -63,7 +63,7 @@ const char *gateway_admit_wait(struct gateway_call *c)
     account_hold(b, &c->queued, owner, MEMORY_HTTP_QUEUED, ADMIT_SMALL_BYTES);
     return b && b->has_limits &&
                    account_bytes(b, owner, MEMORY_HTTP_QUEUED) >
-                       (uint64_t)b->share / ADMIT_SHARE_DIVISOR
+                       (uint64_t)b->unit / ADMIT_SHARE_DIVISOR
                ? gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT)
                : NULL;
 }

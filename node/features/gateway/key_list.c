@@ -145,7 +145,7 @@ static void key_list_take_keys(struct gateway_call *c, struct slice message)
     }
     /* The next message may take long, while thousands of lists wait. */
     const struct memory_budget *budget = c->gateway->config.budget;
-    bool is_short = budget && memory_available(budget) < budget->share;
+    bool is_short = budget && memory_available(budget) < budget->unit;
     if (c->has_head ? c->answer.size > 0
                     : is_short && c->answer.size > SHORT_PART_BYTES) {
         key_list_send_part(c);

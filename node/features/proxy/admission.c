@@ -42,8 +42,8 @@ static bool proxy_admission_is_free(struct proxy *p)
 {
     struct memory_budget *budget = &p->budget;
     return memory_admits_read(budget) &&
-           (memory_unread(budget) <= budget->share ||
-            memory_request(budget, 3 * (uint64_t)budget->share, 0) !=
+           (memory_unread(budget) <= budget->unit ||
+            memory_request(budget, 3 * (uint64_t)budget->unit, 0) !=
                 MEMORY_WAIT);
 }
 

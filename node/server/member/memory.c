@@ -64,7 +64,7 @@ void node_trim_memory(struct node *n)
     }
     if (!is_idle && (++t->busy_ticks < BUSY_TICKS_MAX ||
                      (api_saturation(n->api) != API_RELAXED &&
-                      n->budget.share > AMPLE_UNREAD_BYTES))) {
+                      n->budget.unit > AMPLE_UNREAD_BYTES))) {
         return;
     }
     t->busy_ticks = 0;
@@ -80,16 +80,16 @@ void node_fit_log(struct node *n)
     enum { CAP_BYTES_MIN = 16 << 20, SHORT_MS = 10000 };
     const struct memory_budget *budget = &n->budget;
     uint64_t now_ms = loop_now_ms(n->loop);
-    int64_t wanted = budget->share / 2 * 3;
-    if (budget->measure == NULL || budget->share >= 2 * NODE_LOG_BYTES_MAX) {
+    int64_t wanted = budget->unit / 2 * 3;
+    if (budget->measure == NULL || budget->unit >= 2 * NODE_LOG_BYTES_MAX) {
         return;
     }
     if (budget->measure(wanted) < wanted) {
         n->short_log_until_ms = now_ms + SHORT_MS;
     }
     bool is_capped = now_ms < n->short_log_until_ms || n->members.count == 1;
-    uint64_t cap = budget->share > CAP_BYTES_MIN || n->members.count == 1
-                       ? (uint64_t)budget->share
+    uint64_t cap = budget->unit > CAP_BYTES_MIN || n->members.count == 1
+                       ? (uint64_t)budget->unit
                        : CAP_BYTES_MIN;
     raft_cap_log(replica_raft(n->replica), is_capped ? cap : 0);
 }

@@ -340,8 +340,8 @@ static void store_record_flush(struct node *n, uint64_t index, uint64_t term)
 /* At this size of the delta, heavy writes wait for a flush. */
 static bool store_delta_is_full(const struct node *n)
 {
-    return n->budget.share &&
-           mvcc_delta_bytes(n->store.mvcc) >= (uint64_t)n->budget.share;
+    return n->budget.unit &&
+           mvcc_delta_bytes(n->store.mvcc) >= (uint64_t)n->budget.unit;
 }
 
 static void store_flushed(void *ctx, int err)
@@ -440,8 +440,7 @@ static bool store_waits_for_flush(struct node *n)
 {
     struct store *s = &n->store;
     struct store_flush_wait *w = &s->flush_wait;
-    uint64_t most = (uint64_t)n->budget.share,
-             bytes = mvcc_delta_bytes(s->mvcc);
+    uint64_t most = (uint64_t)n->budget.unit, bytes = mvcc_delta_bytes(s->mvcc);
     if (most == 0 || bytes < most + w->extra_bytes ||
         lease_is_primary(s->lessor)) {
         return false;

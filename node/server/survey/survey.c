@@ -57,7 +57,7 @@ static void survey_send(struct survey_peer *p, enum survey_program probe);
 static uint64_t survey_entry_memory_of(const struct node *n,
                                        const Pbf__Report *r)
 {
-    uint64_t eighth = (uint64_t)n->budget.share,
+    uint64_t eighth = (uint64_t)n->budget.unit,
              set = n->config->max_write_work_bytes;
     return r->entry_memory_bytes ? r->entry_memory_bytes
            : r->voter_count == 0 ? 0

@@ -16,15 +16,15 @@ static bool grpc_partial_is_in_budget(const struct grpc_server *s,
 }
 
 /* On a small node, the limit is most of the memory, so without configured
- * limits the budget is at most two shares. Uploads that wait do not grow. */
+ * limits the budget is at most two units. Uploads that wait do not grow. */
 static bool grpc_partial_allows_large(const struct grpc_server *s)
 {
     struct memory_budget *b = s->config.budget;
     bool is_in_budget = grpc_partial_is_in_budget(s, 0);
     if (!memory_is_strict(b)) {
-        size_t share = (size_t)b->share, waiting = s->uploads.waiting_bytes;
+        size_t unit = (size_t)b->unit, waiting = s->uploads.waiting_bytes;
         is_in_budget &=
-            s->partial_bytes <= 2 * share + (waiting < share ? waiting : share);
+            s->partial_bytes <= 2 * unit + (waiting < unit ? waiting : unit);
     }
     return memory_allows(b, MEMORY_LARGE_REQUEST, s->partial_bytes,
                          is_in_budget);
@@ -109,7 +109,7 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 {
     const struct memory_budget *budget = c->server->config.budget;
     bool is_tight =
-        budget && budget->share && budget->share < GRPC_PARTIAL_BYTES_MIN;
+        budget && budget->unit && budget->unit < GRPC_PARTIAL_BYTES_MIN;
     size_t metadata = c->head_bytes ? GRPC_LONG_HEAD_BYTES : c->arena.used;
     return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
 }

@@ -254,8 +254,8 @@ struct grpc_server *grpc_server_new(struct loop *l,
     s->loop = l;
     s->config = *config;
     s->partial_bytes_max = GRPC_PARTIAL_BYTES_MIN;
-    if (config->budget && config->budget->share > GRPC_PARTIAL_BYTES_MIN) {
-        s->partial_bytes_max = (size_t)config->budget->share;
+    if (config->budget && config->budget->unit > GRPC_PARTIAL_BYTES_MIN) {
+        s->partial_bytes_max = (size_t)config->budget->unit;
     }
     list_init(&s->conns);
     list_init(&s->peers);

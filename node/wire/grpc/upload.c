@@ -21,10 +21,10 @@ uint32_t grpc_upload_window(const struct grpc_server *s)
 {
     const struct memory_budget *budget = s->config.budget;
     if (budget == NULL || budget->measure == NULL ||
-        budget->share / WINDOWS > H2_STREAM_WINDOW_BYTES) {
+        budget->unit / WINDOWS > H2_STREAM_WINDOW_BYTES) {
         return H2_STREAM_WINDOW_BYTES;
     }
-    uint32_t bytes = (uint32_t)(budget->share / WINDOWS);
+    uint32_t bytes = (uint32_t)(budget->unit / WINDOWS);
     return bytes > WINDOW_BYTES_MIN ? bytes : WINDOW_BYTES_MIN;
 }
 
@@ -76,7 +76,7 @@ void grpc_upload_on_timer(void *server)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
         bool is_first = c->conn->upload_round != all->round;
-        if (budget->uploads < limit + (is_first ? budget->share / 4 : 0)) {
+        if (budget->uploads < limit + (is_first ? budget->unit / 4 : 0)) {
             c->conn->upload_round = all->round;
             grpc_upload_admit(c);
         }

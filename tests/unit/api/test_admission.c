@@ -13,7 +13,7 @@ static int turns_set_up(void **state)
 {
     world_new(state);
     memset(calls, 0, sizeof calls);
-    budget = (struct memory_budget){.share = 8 << 20};
+    budget = (struct memory_budget){.unit = 8 << 20};
     fake.api->config.budget = &budget;
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_str("e/1"), slice_of(zeros, VALUE_BYTES), 0,
@@ -71,7 +71,7 @@ static void check_work_of_list(const char *path, const void *request)
 static void check_large_responses(const char *path, const void *request)
 {
     enum { OTHERS = 10 };
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     for (int i = 0; i < CALLS; i++) {
         send_from(&calls[i], i < CALLS - OTHERS ? "a" : "b", path, request);
     }
@@ -195,7 +195,7 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         assert_true(api_intercept(fake.api, &c));
         c.queued = 2 * ADMIT_TINY_BYTES;
         for (int is_short = 0; is_short < 2; is_short++) {
-            budget.bytes[MEMORY_OUTPUT] = budget.share + is_short;
+            budget.bytes[MEMORY_OUTPUT] = budget.unit + is_short;
             call_pb(&c, requests[i]);
             assert_int_equal(c.is_held, is_short);
         }
@@ -248,9 +248,9 @@ static void check_served_in_a_shortage(const char *path, const void *request,
 static void a_client_that_reads_is_served_during_a_shortage(void **state)
 {
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
-    const int64_t above_ceiling = 4 * budget.share + 1;
+    const int64_t above_ceiling = 4 * budget.unit + 1;
     q.key = data_of("e/1");
-    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.share + 1,
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.unit + 1,
                                false);
     check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, above_ceiling,
                                true);
@@ -263,11 +263,11 @@ static void sorted_ranges_and_streams_are_served_during_a_shortage(void **state)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     check_served_in_a_shortage("/etcdserverpb.KV/RangeStream", &q,
-                               budget.share + 1, false);
+                               budget.unit + 1, false);
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__CREATE;
     q.sort_order = PB__RANGE_REQUEST__SORT_ORDER__ASCEND;
     q.limit = 1;
-    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.share + 1,
+    check_served_in_a_shortage("/etcdserverpb.KV/Range", &q, budget.unit + 1,
                                false);
 }
 
@@ -278,7 +278,7 @@ static void short_lists_over_http_do_not_use_up_the_allowance(void **state)
     q.key = data_of("s/");
     q.range_end = data_of("s0");
     q.serializable = true;
-    budget.bytes[MEMORY_OUTPUT] = 2 * budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = 2 * budget.unit + 1;
     for (int i = 0; i < 10; i++) {
         send_from(&calls[i], "b", "/etcdserverpb.KV/RangeStream", &q);
         calls[i].is_local = true;
@@ -295,9 +295,9 @@ static void unread_http_responses_delay_only_their_tenant(void **state)
     struct memory_holder unread = {0};
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.key = data_of("e/1");
-    budget.bytes[MEMORY_OUTPUT] = 3 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] = 3 * budget.unit;
     account_hold(&budget, &unread, table_hash(slice_str("a")),
-                 MEMORY_HTTP_OUTPUT, 3 * (uint64_t)budget.share);
+                 MEMORY_HTTP_OUTPUT, 3 * (uint64_t)budget.unit);
     for (int i = 0; i < 2; i++) {
         send_from(&calls[i], i ? "b" : "a", "/etcdserverpb.KV/Range", &q);
         calls[i].is_local = true;
@@ -330,7 +330,7 @@ static void check_begun_read(const char *path, int thread)
     call_pb(&c, &q);
     assert_true(thread == 0 || !c.work(&c, c.work_ctx));
     assert_false(c.finished);
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     if (thread) {
         c.must_yield = GRPC_MAY_RETURN;
         assert_true(c.work(&c, c.work_ctx));
@@ -370,7 +370,7 @@ static void views_of_unflushed_keys_count_as_memory_and_work(void **state)
         assert_true(mvcc_work(fake.store.mvcc) - work > KEYS * 50);
         handed_over += calls[i].work != NULL;
     }
-    assert_in_range(handed_over, 1, budget.share / (KEYS * 50));
+    assert_in_range(handed_over, 1, budget.unit / (KEYS * 50));
     for (int i = 0; i < CALLS; i++) {
         while (calls[i].work && !calls[i].work(&calls[i], calls[i].work_ctx)) {
         }
@@ -513,11 +513,11 @@ static void a_large_read_does_not_hold_up_another_tenant(void **state)
     q.range_end = data_of("s/13");
     send_from(&small, "b", "/etcdserverpb.KV/Range", &q);
     assert_false(small.finished);
-    budget.bytes[MEMORY_READS] += budget.share;
+    budget.bytes[MEMORY_READS] += budget.unit;
     while (!small.finished && !large.finished) {
         api_run_scheduler(fake.api);
     }
-    budget.bytes[MEMORY_READS] -= budget.share;
+    budget.bytes[MEMORY_READS] -= budget.unit;
     assert_false(large.finished);
     assert_int_equal(small.code, GRPC_OK);
     call_end(&large);
@@ -538,7 +538,7 @@ static void put_large_values(void)
 
 static bool take_the_free_memory(struct waiter *w)
 {
-    budget.bytes[MEMORY_READS] += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.unit + 1;
     return true;
 }
 
@@ -554,19 +554,19 @@ static void a_read_that_has_waited_for_memory_gets_it_first(void **state)
     send_from(&first, "b", "/etcdserverpb.KV/Range", &q);
     q.key = data_of("l");
     q.range_end = data_of("m");
-    budget.bytes[MEMORY_READS] += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.unit + 1;
     send_from(&large, "a", "/etcdserverpb.KV/Range", &q);
     while (api_queue_run_next(fake.api, QUEUE_READ)) {
     }
     assert_true(api_queues_need_memory(fake.api));
 
-    budget.bytes[MEMORY_READS] -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.unit + 1;
     list_init(&other.link);
     api_queue_add(&first, QUEUE_READ, &other, take_the_free_memory);
     for (int i = 0; i < CALLS; i++) {
         api_run_scheduler(fake.api);
     }
-    budget.bytes[MEMORY_READS] -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.unit + 1;
     assert_true(large.finished);
     assert_int_equal(large.code, GRPC_OK);
     call_end(&large);
@@ -582,7 +582,7 @@ static void use_up_the_allowance(void)
     Pb__RangeRequest q = PB__RANGE_REQUEST__INIT;
     q.serializable = true;
     q.key = data_of("e/1");
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     for (int i = 0; i < CALLS - 1; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Range", &q);
     }
@@ -654,7 +654,7 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     assert_in_range(c.sent.size, early_bytes_min, ADMIT_SMALL_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
     assert_int_equal(budget.bytes[MEMORY_READS] + budget.bytes[MEMORY_OUTPUT],
-                     budget.share + 1);
+                     budget.unit + 1);
     budget.bytes[MEMORY_OUTPUT] = 0;
     run_passes();
     assert_true(c.finished && c.code == GRPC_OK);
@@ -692,7 +692,7 @@ static void a_sorted_stream_gets_the_memory_that_it_waited_for(void **state)
     q.range_end = data_of("m");
     q.sort_target = PB__RANGE_REQUEST__SORT_TARGET__MOD;
     put_large_values();
-    budget.bytes[MEMORY_OUTPUT] = 3 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] = 3 * budget.unit;
     send_from(&c, "a", stream_path, &q);
     budget.bytes[MEMORY_OUTPUT] = 0;
     run_passes();
@@ -710,7 +710,7 @@ static void check_unfinished_small_reads(const char *path)
     mvcc_begin(fake.store.mvcc);
     mvcc_put(fake.store.mvcc, slice_str("s/"), slice_of(zeros, BYTES), 0, NULL);
     mvcc_end(fake.store.mvcc, ++fake.index, 1);
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     for (int i = 0; i < READS; i++) {
         send_from(&calls[i], "a", path, &q);
     }
@@ -752,7 +752,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         calls[i].work = NULL;
         calls[i].returned(&calls[i], calls[i].work_ctx);
     }
-    budget.bytes[MEMORY_READS] += budget.share + 1;
+    budget.bytes[MEMORY_READS] += budget.unit + 1;
     for (int i = 0; i < CALLS; i++) {
         calls[i].queued = 0;
         calls[i].resume(&calls[i]);
@@ -761,7 +761,7 @@ static void short_of_memory_streams_take_no_views(void **state)
         assert_true(pass < 10 * CALLS);
         api_run_scheduler(fake.api);
     }
-    budget.bytes[MEMORY_READS] -= budget.share + 1;
+    budget.bytes[MEMORY_READS] -= budget.unit + 1;
     end_calls();
 }
 
@@ -834,7 +834,7 @@ static void a_view_expires_while_its_read_is_queued(void **state)
     struct waiter *sorted = fair_queue_take(reads, 0);
     fair_queue_add(reads, sorted->owner, sorted, 0);
     tick(ADMIT_PATIENCE_MS);
-    budget.share = 1 << 30;
+    budget.unit = 1 << 30;
     budget.views_expire = true;
     api_run_scheduler(fake.api);
     assert_int_equal(c.code, GRPC_RESOURCE_EXHAUSTED);
@@ -848,9 +848,8 @@ static void a_sorted_range_fails_when_its_view_expires(void **state)
     put_small_keys("s/", 20 * APPLY_STEP_KEYS);
     tick(1);
     for (int i = 0; i < 2; i++) {
-        check_expired_sort("/etcdserverpb.KV/Range", i * 2 * budget.share);
-        check_expired_sort("/etcdserverpb.KV/RangeStream",
-                           i * 2 * budget.share);
+        check_expired_sort("/etcdserverpb.KV/Range", i * 2 * budget.unit);
+        check_expired_sort("/etcdserverpb.KV/RangeStream", i * 2 * budget.unit);
     }
 }
 
@@ -858,7 +857,7 @@ static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
 {
     struct grpc_call c;
     Pb__RangeRequest q = small_keys();
-    budget.share = 64 << 20;
+    budget.unit = 64 << 20;
     put_small_keys("s/", 200 * APPLY_STEP_KEYS);
     store_flush(&fake.store);
     call_init(&c, "/etcdserverpb.KV/Range");
@@ -921,7 +920,7 @@ static void short_of_memory_an_observer_has_to_read_first(void **state)
     api_run_scheduler(fake.api);
     assert_int_equal(c.count, 1);
     c.queued = 2 * ADMIT_TINY_BYTES;
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     put_leader();
     put_leader();
     assert_int_equal(c.count, 2);
@@ -1271,7 +1270,7 @@ static void among_tenants_the_waiting_logins_of_a_user_are_limited(void **state)
     Pb__AuthenticateRequest login = PB__AUTHENTICATE_REQUEST__INIT;
     Pblim__SetRequest quota = PBLIM__SET_REQUEST__INIT;
     char root[] = "root", quiet[] = "quiet";
-    budget.share = 64 << 20;
+    budget.unit = 64 << 20;
     quota.prefix = data_of("q");
     quota.max_keys = 1;
     change_auth("/cofre.Limits/Set", &quota);
@@ -1320,7 +1319,7 @@ no_response_is_built_once_others_use_the_tenants_memory(void **state)
     send_from(&first, "a", "/v3electionpb.Election/Leader", &q);
     send_from(&second, "a", "/v3electionpb.Election/Leader", &q);
     replica_read_cancel(NULL, &api_call_of(&first)->read);
-    arena_alloc(grpc_call_arena(&first), 2 * (size_t)budget.share);
+    arena_alloc(grpc_call_arena(&first), 2 * (size_t)budget.unit);
     api_reply(&first, &response.base);
     confirm_reads(0);
     assert_true(second.finished);
@@ -1336,7 +1335,7 @@ static void proposals_beyond_the_window_take_turns(void **state)
     Pb__PutRequest small = PB__PUT_REQUEST__INIT, large = small;
     small.key = large.key = data_of("k");
     large.value = (ProtobufCBinaryData){VALUE_BYTES / 4, zeros};
-    budget.share *= 8;
+    budget.unit *= 8;
     fake.window = WINDOW;
     fake.api->config.request_bytes_max = VALUE_BYTES;
     int64_t revision = mvcc_revision(fake.store.mvcc);

@@ -17,7 +17,7 @@ static int finished_set_up(void **state)
     static const uint8_t value[VALUE_BYTES];
     arena_init(&tx_arena);
     world_new(state);
-    budget = (struct memory_budget){.share = 8 << 20};
+    budget = (struct memory_budget){.unit = 8 << 20};
     fake.api->config.budget = &budget;
     fake.api->config.txn_ops_max = 128;
     fake.api->config.request_bytes_max = 1 << 20;
@@ -71,7 +71,7 @@ static void a_failed_range(void **state)
     Pb__RangeRequest q = all_keys();
     call_init(&c, "/etcdserverpb.KV/Range");
     c.is_local = true;
-    budget.share = 256 << 10;
+    budget.unit = 256 << 10;
     expect_little_kept(&c, &q, GRPC_RESOURCE_EXHAUSTED);
 }
 

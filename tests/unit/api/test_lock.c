@@ -335,7 +335,7 @@ static void observing_a_burst(void **state)
 
 static void observing_a_long_key_needs_room_for_it(void **state)
 {
-    static struct memory_budget budget = {.share = 2 << 20};
+    static struct memory_budget budget = {.unit = 2 << 20};
     static char key[(1 << 20) + 2] = "e/";
     struct grpc_call o;
     memset(key + 2, 'k', sizeof key - 2);

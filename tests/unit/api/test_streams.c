@@ -84,7 +84,7 @@ static bool is_watch_created(struct grpc_call *c, uint8_t first, size_t size)
 static void long_keys_of_watches_have_a_limit(void **state)
 {
     enum { LONG = WATCH_SHORT_BYTES_MAX + 1 };
-    static struct memory_budget budget = {.share = 4 * LONG};
+    static struct memory_budget budget = {.unit = 4 * LONG};
     fake.api->config.budget = &budget;
     for (int round = 0; round < 2; round++) {
         struct grpc_call c;

@@ -200,7 +200,7 @@ static void responses_have_a_ceiling(void **state)
         struct grpc_call c;
         bool fits = i >= 3, writes = i % 3 == 2;
         int64_t revision = mvcc_revision(fake.store.mvcc);
-        budget.share = fits ? 8 << 20 : 768 << 10;
+        budget.unit = fits ? 8 << 20 : 768 << 10;
         txn.n_success = 3 + writes;
         if (writes) {
             call_init(&c, "/etcdserverpb.KV/Txn");

@@ -43,7 +43,7 @@ static int waiting_set_up(void **state)
 {
     arena_init(&tx_arena);
     world_new(state);
-    budget = (struct memory_budget){.share = 8 << 20};
+    budget = (struct memory_budget){.unit = 8 << 20};
     fake.api->config.budget = &budget;
     fake.api->config.request_bytes_max = LARGE_BYTES;
     memset(large, 'x', sizeof large);

@@ -13,7 +13,7 @@ static int writes_set_up(void **state)
     static const uint8_t value[VALUE_BYTES];
     arena_init(&tx_arena);
     world_new(state);
-    budget = (struct memory_budget){.share = 8 << 20};
+    budget = (struct memory_budget){.unit = 8 << 20};
     fake.api->config.budget = &budget;
     for (int i = 0; i < KEYS; i++) {
         struct slice key = slice_str(arena_printf(&tx_arena, "m%04d", i));
@@ -285,7 +285,7 @@ static void read_range(struct grpc_call *c, const char *address,
 static void short_of_memory_only_large_responses_wait(void **state)
 {
     struct grpc_call c, list, write;
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     SEND(&list, "a", get("m", "n", 0), get("m", "n", 0), get("m", "n", 0));
     confirm_reads(0);
     api_run_scheduler(fake.api);
@@ -312,7 +312,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
     expect_and_end(&c, GRPC_OK);
 
     /* Another tenant has its allowance even above the ceiling. */
-    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.unit + 1;
     read_range(&c, "b", "m0200");
     expect_and_end(&c, GRPC_OK);
     SEND(&c, "b", put("x", "1"), get("m0000", "", 0));
@@ -334,7 +334,7 @@ static void short_of_memory_only_large_responses_wait(void **state)
 static void short_of_memory_long_reads_with_small_responses_end(void **state)
 {
     struct grpc_call c;
-    budget.bytes[MEMORY_OUTPUT] = budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     for (int64_t revision = 0; revision <= 2 * KEYS; revision += 2 * KEYS) {
         Pb__RequestOp *count = get("m", "n", revision);
         count->request_range->count_only = true;
@@ -376,7 +376,7 @@ static void a_read_ends_when_its_client_cannot_receive_it(void **state)
     uint64_t before = mvcc_work(fake.store.mvcc);
     call_init(&c, "/etcdserverpb.KV/Range");
     c.is_local = true;
-    budget.share = 256 << 10;
+    budget.unit = 256 << 10;
     call_pb(&c, &q);
     for (int i = 0; !c.finished && i < 1000; i++) {
         api_run_scheduler(fake.api);
@@ -668,13 +668,13 @@ static void other_entries_are_limited_while_the_leader_lags(void **state)
 static void heavy_writers_wait_for_a_lagging_flush(void **state)
 {
     struct grpc_call heavy;
-    budget.share = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
+    budget.unit = (int64_t)mvcc_delta_bytes(fake.store.mvcc);
     api_pass_end(&fake.api->passes->hook);
     const char *value = write_until_waiting(&heavy);
 
     /* Writes through other members can fill the delta again immediately. */
     store_flush(&fake.store);
-    while (mvcc_delta_bytes(fake.store.mvcc) < (uint64_t)budget.share) {
+    while (mvcc_delta_bytes(fake.store.mvcc) < (uint64_t)budget.unit) {
         mvcc_begin(fake.store.mvcc);
         mvcc_put(fake.store.mvcc, slice_str("c"), slice_str(value), 0, NULL);
         mvcc_end(fake.store.mvcc, ++fake.index, 1);
@@ -822,7 +822,7 @@ static void a_committed_deletion_waits_for_earlier_changes(void **state)
         api_run_scheduler(fake.api);
     }
     fake.status.applied = mvcc_applied_index(fake.store.mvcc);
-    budget.share = MIB;
+    budget.unit = MIB;
     assert_true(api_can_apply(fake.api));
     free_bytes = 5 * MIB;
     assert_false(api_can_apply(fake.api));

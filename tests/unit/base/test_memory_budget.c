@@ -10,7 +10,7 @@ enum { MAX = 1 << 20 };
 
 static void limits(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage c = {.bytes = MAX};
     assert_true(memory_admits_read(&budget) &&
                 memory_pressure(&budget) == PRESSURE_NONE);
@@ -26,7 +26,7 @@ static void limits(void **state)
                 memory_pressure(&budget) != PRESSURE_NONE);
     assert_true(memory_admits_read(NULL) &&
                 memory_pressure(NULL) == PRESSURE_NONE);
-    budget.share = 0;
+    budget.unit = 0;
     assert_true(memory_admits_read(&budget) &&
                 memory_pressure(&budget) == PRESSURE_NONE);
 }
@@ -34,7 +34,7 @@ static void limits(void **state)
 /* Small changes are not reported, so that short answers cost nothing. */
 static void reports(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage c = {.bytes = ADMIT_SMALL_BYTES - 1};
     output_usage_report(&budget, &c);
     assert_int_equal(budget.bytes[MEMORY_OUTPUT] + budget.holders, 0);
@@ -53,7 +53,7 @@ static void reports(void **state)
 /* Only a connection that is not read, and has its share or more, is closed. */
 static void stalled(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage large = {.bytes = MAX}, small = {.bytes = MAX / 2},
                         reading = {.bytes = MAX};
     output_usage_report(&budget, &large);
@@ -70,7 +70,7 @@ static void stalled(void **state)
 
 static void shared_events_do_not_hide_a_stalled_connection(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage own[2] = {{.bytes = MAX}, {.bytes = MAX}};
     struct output_usage waiting = {.bytes = 4 * MAX, .shared = 4 * MAX};
     output_usage_report(&budget, &own[0]);
@@ -85,7 +85,7 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
 
 static void held_back_output_does_not_hide_a_stalled_connection(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage stalled = {.bytes = MAX}, waiting = {.bytes = 2 * MAX};
     output_usage_report(&budget, &stalled);
     output_usage_report(&budget, &waiting);
@@ -106,7 +106,7 @@ static void held_back_output_does_not_hide_a_stalled_connection(void **state)
 /* Returns the number of checks until the connection is closed; 0: never. */
 static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage c = {.bytes = 2 * MAX};
     output_usage_report(&budget, &c);
     for (int i = 1; i < 1000; i++) {
@@ -133,7 +133,7 @@ static void a_slow_reader_is_closed_only_while_others_wait(void **state)
 static void hard_pressure_closes_even_a_client_that_reads(void **state)
 {
     enum { CHECKS = ADMIT_STALL_MS / ADMIT_CHECK_MS };
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct output_usage c = {.bytes = 2 * MAX}, idle = {.bytes = MAX};
     memory_count(&budget, MEMORY_CALLS, 4 * MAX);
     assert_int_equal(memory_for_responses(&budget), MAX);
@@ -153,7 +153,7 @@ static void hard_pressure_closes_even_a_client_that_reads(void **state)
 
 static void each_tenant_has_its_own_budget(void **state)
 {
-    struct memory_budget budget = {.share = MAX};
+    struct memory_budget budget = {.unit = MAX};
     struct memory_holder first = {0}, second = {0};
     struct account_request large = {1, MEMORY_CALLS}, other = {2, MEMORY_CALLS},
                            small = {1, MEMORY_CALLS, .is_small = true};
@@ -164,7 +164,7 @@ static void each_tenant_has_its_own_budget(void **state)
     assert_true(account_allows(&budget, &small) &&
                 account_allows(&budget, &other));
     account_release(&second, MEMORY_CALLS);
-    /* With more than two shares in use, only light tenants get more. */
+    /* With more than two units in use, only light tenants get more. */
     account_hold(&budget, &second, 3, MEMORY_CALLS, MAX + 1);
     assert_true(!account_allows(&budget, &small) &&
                 account_allows(&budget, &other));
@@ -184,7 +184,7 @@ static int64_t measure(int64_t wanted)
 static void budgets_apply_only_with_limits(void **state)
 {
     struct memory_budget budget = {
-        .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
+        .unit = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = 2 * MAX;
     assert_true(memory_admits_read(&budget) &&
                 memory_pressure(&budget) == PRESSURE_NONE);
@@ -203,7 +203,7 @@ static void budgets_apply_only_with_limits(void **state)
 static void reads_wait_before_anything_is_rejected(void **state)
 {
     struct memory_budget budget = {
-        .share = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
+        .unit = MAX, .measure = measure, .bytes[MEMORY_OUTPUT] = 5 * MAX};
     free_bytes = MAX - 1;
     assert_false(memory_pressure(&budget) == PRESSURE_NONE);
     for (int use = MEMORY_LASTING; use >= MEMORY_SMALL_REQUEST; use--) {
@@ -236,14 +236,14 @@ static void follows_memory(void **state)
 {
     struct memory_budget budget;
     process_budget_init(&budget);
-    assert_int_equal(budget.share, machine_memory_bytes() / 8);
-    assert_true(budget.share > 0);
+    assert_int_equal(budget.unit, machine_memory_bytes() / 8);
+    assert_true(budget.unit > 0);
 }
 
 static void many_tenants_within_their_budgets_need_free_memory(void **state)
 {
     struct memory_budget budget = {
-        .share = MAX, .measure = measure, .has_limits = true};
+        .unit = MAX, .measure = measure, .has_limits = true};
     const struct account_request large = {1, MEMORY_CALLS},
                                  small = {1, MEMORY_CALLS, .is_small = true};
     free_bytes = 0;
@@ -260,7 +260,7 @@ static void many_tenants_do_not_cause_hard_pressure(void **state)
 {
     enum { TENANTS = 400, BYTES = 3 << 20 };
     static struct memory_holder held[TENANTS];
-    struct memory_budget budget = {.share = 16 << 20};
+    struct memory_budget budget = {.unit = 16 << 20};
     for (int i = 0; i < TENANTS && memory_allowance(&budget) >= BYTES; i++) {
         budget.allowances++;
         memory_count(&budget, MEMORY_OUTPUT, BYTES);

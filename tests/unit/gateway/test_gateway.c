@@ -305,7 +305,7 @@ static void list_one_key(struct gateway_call *c, const char *key,
 
 static void a_waiting_list_keeps_only_what_is_counted(void **state)
 {
-    struct memory_budget budget = {.share = 1 << 20};
+    struct memory_budget budget = {.unit = 1 << 20};
     struct answer a;
     fixture->gateway->config.budget = &budget;
     begin(&a, "GET", "/kv/a/?recurse&values", no_headers);
@@ -314,7 +314,7 @@ static void a_waiting_list_keeps_only_what_is_counted(void **state)
     assert_int_equal(a.body.size, 0);
     assert_int_equal(budget.bytes[MEMORY_CALLS], a.call->answer.capacity);
     /* The response begins early when memory is short. */
-    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.unit;
     list_one_key(a.call, "a/2", 10);
     assert_true(a.body.size > 20000);
     budget.bytes[MEMORY_OUTPUT] = 0;
@@ -423,7 +423,7 @@ static void begin_conditional_put(struct answer *a, const char *token,
 static void complete_bodies_within_an_allowance_are_not_evicted(void **state)
 {
     enum { COUNT = 300, BYTES = 4000, KEPT = (1 << 20) / BYTES + 1 };
-    static struct memory_budget budget = {.share = 1 << 20};
+    static struct memory_budget budget = {.unit = 1 << 20};
     fixture->gateway->config.budget = &budget;
     struct answer *flood = mem_alloc(COUNT * sizeof *flood), quiet, tiny;
     for (int i = 0; i < COUNT; i++) {
@@ -484,7 +484,7 @@ static void a_paused_request_does_not_block_a_login(void **state)
 }
 
 /* 128 requests of a tenant may wait. */
-static struct memory_budget strict = {.share = 16 << 20, .has_limits = true};
+static struct memory_budget strict = {.unit = 16 << 20, .has_limits = true};
 
 static void send_as(struct answer *a, const char *token, const char *body)
 {

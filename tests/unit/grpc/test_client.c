@@ -406,7 +406,7 @@ static void send_each_twice(struct grpc_call *c, struct slice m)
 
 static void shared_answers_do_not_wait_for_their_own_memory(void **state)
 {
-    static struct memory_budget budget = {.share = 4 << 20};
+    static struct memory_budget budget = {.unit = 4 << 20};
     struct fixture *f = *state;
     if (io_threads) {
         return; /* they must not see the limit change */
@@ -433,7 +433,7 @@ static void send_shared(struct grpc_call *c, struct slice message)
 static void a_shared_answer_counts_until_its_last_reader_has_it(void **state)
 {
     enum { READERS = 4, SIZE = 1 << 20 };
-    static struct memory_budget budget = {.share = 64 * SIZE};
+    static struct memory_budget budget = {.unit = 64 * SIZE};
     struct fixture *f = *state;
     struct grpc_channel *channels[READERS];
     struct answer answers[READERS];
@@ -482,7 +482,7 @@ static void expect_shared_answer(struct fixture *f,
 static void copies_do_not_wait_while_no_connection_would_be_closed(void **state)
 {
     enum { MAX = 64 << 20 };
-    static struct memory_budget budget = {.share = MAX,
+    static struct memory_budget budget = {.unit = MAX,
                                           .bytes[MEMORY_INPUT] = 3 * MAX};
     if (io_threads) {
         return; /* they must not see the limit change */

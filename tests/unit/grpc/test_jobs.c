@@ -2,7 +2,7 @@
 #include "base/admission/memory.h"
 #include "harness.h"
 
-static struct memory_budget budget = {.share = 16 << 20};
+static struct memory_budget budget = {.unit = 16 << 20};
 static char tenants[2];
 
 /* Never completes. `ctx` is the least urgent request to which it yields. */
@@ -39,16 +39,16 @@ static void other_tenants_do_not_wait_for_the_only_job_that_runs(void **state)
 {
     struct fixture *f = *state;
     struct exchange first, same, other;
-    budget.bytes[MEMORY_READS] = budget.share + 1;
+    budget.bytes[MEMORY_READS] = budget.unit + 1;
     start_job(f, &first, 0, GRPC_MAY_RETURN);
     start_job(f, &same, 0, GRPC_MAY_RETURN);
     start_job(f, &other, 1, GRPC_MAY_RETURN);
     WAIT_FOR(f, other.closed);
     spin(f);
     assert_false(first.closed || same.closed);
-    budget.bytes[MEMORY_OUTPUT] += budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] += budget.unit + 1;
     run(f);
-    budget.bytes[MEMORY_OUTPUT] -= budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] -= budget.unit + 1;
     budget.bytes[MEMORY_READS] = 0;
     expect(&first, 200, GRPC_NOT_FOUND, "given back");
     expect(&other, 200, GRPC_NOT_FOUND, "given back");
@@ -77,9 +77,9 @@ a_stalled_client_is_closed_when_others_reach_the_ceiling(void **state)
     done(&x);
     WAIT_FOR(f, f->held);
     spin(f);
-    budget.bytes[MEMORY_OUTPUT] += 4 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] += 4 * budget.unit;
     WAIT_FOR(f, f->ended);
-    budget.bytes[MEMORY_OUTPUT] -= 4 * budget.share;
+    budget.bytes[MEMORY_OUTPUT] -= 4 * budget.unit;
     conn_pause(f->conn, false);
     WAIT_FOR(f, f->lost);
     buf_release(&x.body);

@@ -273,7 +273,7 @@ static void an_incomplete_message_must_fit_when_its_stream_pauses(void **state)
     message(&x, 0, "m", 1);
     body(&x, beginning, sizeof beginning);
     WAIT_FOR(f, f->held && grpc_reader_is_cut(&f->held->reader));
-    static struct memory_budget budget = {.share = 1 << 20};
+    static struct memory_budget budget = {.unit = 1 << 20};
     struct memory_budget *before = f->server->config.budget;
     struct memory_holder other = {0};
     account_hold(&budget, &other, grpc_call_owner(f->held), MEMORY_WAITING,
@@ -433,11 +433,11 @@ one_large_request_may_arrive_however_full_the_memory_is(void **state)
     struct fixture *f = *state;
     struct grpc_server *s = f->server;
     struct memory_budget *before = s->config.budget,
-                         budget = {.share = 8 * SIZE};
+                         budget = {.unit = 8 * SIZE};
     struct grpc_partial large[2] = {0};
     s->config.budget = &budget;
     s->partial_bytes_max = 8 * SIZE;
-    memory_count(&budget, MEMORY_CONNECTIONS, 5 * budget.share);
+    memory_count(&budget, MEMORY_CONNECTIONS, 5 * budget.unit);
     assert_true(grpc_server_count_partial(s, &large[0], SIZE, evict_nothing));
     assert_false(grpc_server_count_partial(s, &large[1], SIZE, evict_nothing));
     grpc_server_count_partial(s, &large[0], 0, NULL);
@@ -451,12 +451,12 @@ static void waiting_bodies_leave_the_reserve_when_memory_fills(void **state)
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
     struct memory_budget *before = s->config.budget,
-                         budget = {.share = MOST * SIZE / 2};
+                         budget = {.unit = MOST * SIZE / 2};
     struct grpc_partial waiting = {0}, small = {0};
     s->config.budget = &budget;
     s->partial_bytes_max = MOST * SIZE;
     assert_true(grpc_server_count_partial(s, &waiting, MOST * SIZE, NULL));
-    memory_count(&budget, MEMORY_CONNECTIONS, 4 * budget.share);
+    memory_count(&budget, MEMORY_CONNECTIONS, 4 * budget.unit);
     assert_true(grpc_server_count_partial(s, &small, SIZE, evict_nothing));
     grpc_partial_evict(s);
     assert_int_equal(small.bytes, SIZE);
@@ -722,14 +722,14 @@ static void small_requests_get_half_while_the_memory_is_full(void **state)
     enum { SIZE = 50000, MOST = 100 };
     struct grpc_server *s = ((struct fixture *)*state)->server;
     struct memory_budget *before = s->config.budget,
-                         budget = {.share = MOST * SIZE / 2,
+                         budget = {.unit = MOST * SIZE / 2,
                                    .measure = measure_enough,
                                    .has_limits = true};
     struct grpc_partial p[MOST + 1] = {0};
     int count = 0;
     s->config.budget = &budget;
     s->partial_bytes_max = MOST * SIZE;
-    memory_count(&budget, MEMORY_CALLS, 4 * budget.share);
+    memory_count(&budget, MEMORY_CALLS, 4 * budget.unit);
     while (grpc_server_count_partial(s, &p[count], SIZE, evict_nothing)) {
         assert_true(++count < MOST);
     }

@@ -14,7 +14,7 @@ static int64_t measure(int64_t wanted)
     return 48 << 20;
 }
 
-static struct memory_budget budget = {.share = 16 << 20, .measure = measure};
+static struct memory_budget budget = {.unit = 16 << 20, .measure = measure};
 
 /* Only `sent` bytes of the message follow. */
 static void upload(struct fixture *f, struct exchange *x, size_t sent)
@@ -51,7 +51,7 @@ static void stalled_uploads_lose_their_reservations(void **state)
     for (int i = 0; i < 20; i++) {
         upload(f, &stalled[i], 1);
     }
-    WAIT_FOR(f, budget.uploads >= budget.share / 2);
+    WAIT_FOR(f, budget.uploads >= budget.unit / 2);
     upload(f, &x, SIZE);
     done(&x);
     WAIT_FOR(f, x.closed);

@@ -73,7 +73,7 @@ static int calls_ahead_of(struct grpc_call later, struct grpc_call flooding)
     assert_int_equal(loop_new(&proxy.loop), 0);
     arena_init(&arena);
     proxy_admission_open(&proxy);
-    proxy.budget.share = 1; /* room for one call at a time */
+    proxy.budget.unit = 1; /* room for one call at a time */
     for (int i = 0; i < FLOOD; i++) {
         flood[i] = flooding;
         proxy_admission_intercept(&proxy, &flood[i]);

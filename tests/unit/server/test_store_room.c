@@ -19,7 +19,7 @@ static void a_hung_flush_stops_no_leader_and_a_follower_briefly(void **state)
     fx_put(&f, "key", "value", 0);
     n.store = (struct store){
         .mvcc = f.store.mvcc, .lessor = f.lessor, .flushing = true};
-    n.budget.share = (int64_t)mvcc_delta_bytes(f.store.mvcc);
+    n.budget.unit = (int64_t)mvcc_delta_bytes(f.store.mvcc);
     lease_promote(f.lessor, now_ms, 0);
     assert_true(node_store_has_room(&n, true));
     /* This is a follower, or a new leader that is still catching up. */
@@ -30,10 +30,10 @@ static void a_hung_flush_stops_no_leader_and_a_follower_briefly(void **state)
     now_ms += 1;
     assert_true(node_store_has_room(&n, true));
     assert_true(node_store_has_room(&n, false));
-    n.budget.share /= 2; /* as if the delta had doubled */
+    n.budget.unit /= 2; /* as if the delta had doubled */
     assert_false(node_store_has_room(&n, false));
     /* Twice the limit is never exceeded, however long the flush takes. */
-    n.budget.share--;
+    n.budget.unit--;
     for (int i = 0; i < 10; i++) {
         now_ms += 2000;
         assert_false(node_store_has_room(&n, true));

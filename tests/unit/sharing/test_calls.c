@@ -95,7 +95,7 @@ static void only_the_work_of_the_greedy_client_waits(void **state)
     call_end(&waits);
 
     /* Calls that are released together grow when they are decoded. */
-    static struct memory_budget budget = {.share = 1 << 20};
+    static struct memory_budget budget = {.unit = 1 << 20};
     while (!is_held(put_path, "10.0.0.1")) {
     }
     struct grpc_call grows;

@@ -105,7 +105,7 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     static char value[2 * WORK_MAX / 3];
     memset(value, 'v', sizeof value - 1);
     use_budget();
-    budget = (struct memory_budget){.share = 1 << 20,
+    budget = (struct memory_budget){.unit = 1 << 20,
                                     .bytes[MEMORY_OUTPUT] = 2 << 20};
     create((struct watch_create){.key = S("a")});
     put("a", value);
@@ -114,7 +114,7 @@ static void short_of_memory_ordinary_events_are_still_sent(void **state)
     assert_int_equal(stats_now().events_total, 2);
 
     /* Under hard pressure they wait, and the passes end. */
-    budget.bytes[MEMORY_OUTPUT] = 4 * budget.share + 1;
+    budget.bytes[MEMORY_OUTPUT] = 4 * budget.unit + 1;
     put("a", value);
     catch_up();
     assert_false(catch_up());
@@ -134,7 +134,7 @@ far_above_the_limit_watchers_catch_up_slowly_then_not_at_all(void **state)
     for (int i = 0; i < 4; i++) {
         put("a", value);
     }
-    budget = (struct memory_budget){.share = 1 << 20,
+    budget = (struct memory_budget){.unit = 1 << 20,
                                     .bytes[MEMORY_OUTPUT] = 3 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
@@ -152,7 +152,7 @@ static void while_memory_is_critical_new_events_wait(void **state)
 {
     use_budget();
     create((struct watch_create){.key = S("a")});
-    budget = (struct memory_budget){.share = 1 << 20,
+    budget = (struct memory_budget){.unit = 1 << 20,
                                     .bytes[MEMORY_OUTPUT] = 2 << 20,
                                     .bytes[MEMORY_INPUT] = 4 << 20};
     put("a", "1");
@@ -169,8 +169,8 @@ static void a_read_at_the_ceiling_cancels_no_watcher(void **state)
     use_budget();
     put("a", value);
     put("a", value);
-    budget = (struct memory_budget){.share = 1 << 20,
-                                    .bytes[MEMORY_READS] = 4 << 20};
+    budget =
+        (struct memory_budget){.unit = 1 << 20, .bytes[MEMORY_READS] = 4 << 20};
     create((struct watch_create){.key = S("a"), .start_revision = 1});
     catch_up();
     budget = (struct memory_budget){0};

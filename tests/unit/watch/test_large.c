@@ -17,7 +17,7 @@ static int64_t measure(int64_t wanted)
 static void fill(int count, size_t value_size, int64_t free_mib)
 {
     static uint8_t value[VALUE_BYTES];
-    budget = (struct memory_budget){.share = 8 * MIB, .measure = measure};
+    budget = (struct memory_budget){.unit = 8 * MIB, .measure = measure};
     free_bytes = free_mib * MIB;
     mvcc_begin(f.store.mvcc);
     for (int i = 0; i < count; i++) {
