@@ -35,7 +35,7 @@ void api_run_scheduler(void *ctx)
     if (more) {
         api_schedule(a);
     } else if (a->scheduler->retry_timer && waits) {
-        timer_start(a->scheduler->retry_timer, is_paced ? 1 : ADMIT_RETRY_MS,
-                    0);
+        timer_start(a->scheduler->retry_timer,
+                    is_paced ? 1 : ADMIT_MEMORY_RETRY_MS, 0);
     }
 }

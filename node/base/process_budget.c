@@ -42,7 +42,7 @@ static const char *const queue_names[QUEUE_KINDS] = {
 void process_budget_init(struct memory_budget *b)
 {
     *b = (struct memory_budget){
-        .unit = (int64_t)(machine_memory_bytes() / ADMIT_SHARE_DIVISOR),
+        .unit = (int64_t)(machine_memory_bytes() / ADMIT_MEMORY_UNITS),
         .measure = heap_is_measured() ? heap_free_bytes : NULL,
         .trim = heap_is_measured() ? heap_trim : NULL,
         .clock_ms = clock_rough_ms,

@@ -112,10 +112,10 @@ static int api_callbacks_start_io_threads(struct node *n)
 
 static uint64_t api_callbacks_write_work_max(const struct config *c)
 {
-    const uint64_t most = 1 << 30, quarter = machine_memory_bytes() / 4;
-    uint64_t derived = quarter < most ? quarter : most;
-    /* The largest request must fit, with all its copies. */
-    uint64_t least = 16 * c->max_request_bytes;
+    const uint64_t most = ADMIT_WRITE_LIMIT_MAX_WORK;
+    uint64_t part = machine_memory_bytes() / ADMIT_WRITE_LIMIT_DIVISOR;
+    uint64_t derived = part < most ? part : most;
+    uint64_t least = ADMIT_WRITE_LIMIT_REQUEST_FACTOR * c->max_request_bytes;
     return c->max_write_work_bytes ? c->max_write_work_bytes
            : derived > least       ? derived
                                    : least;
@@ -128,7 +128,7 @@ int node_services_start(struct node *n)
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
-        .work_max = ADMIT_PASS_WORK,
+        .work_max = ADMIT_PASS_WATCH_WORK,
         .budget = &n->budget,
         .progress_interval_ms =
             (uint64_t)n->config->watch_progress_notify_interval_ns / 1000000,

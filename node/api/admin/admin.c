@@ -81,7 +81,7 @@ void admin_tick(struct admin *a, uint64_t now_ms)
         a->hangup_poll_ms = now_ms;
         admin_exchange_find_hangups(a);
     }
-    if (now_ms - a->unread_poll_ms >= ADMIT_CHECK_MS) {
+    if (now_ms - a->unread_poll_ms >= ADMIT_READER_CHECK_MS) {
         a->unread_poll_ms = now_ms;
         admin_exchange_check_unread(a);
         if (a->config.api) {

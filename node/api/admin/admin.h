@@ -92,7 +92,7 @@ struct admin_api {
      * admin_upgrade() or admin_reply(). */
     void (*upgrade)(void *ctx, struct admin_request *rq,
                     const struct admin_head *head, const char *path);
-    void (*tick)(void *ctx); /* every ADMIT_CHECK_MS */
+    void (*tick)(void *ctx); /* every ADMIT_READER_CHECK_MS */
     void (*stop)(void *ctx); /* must end all upgraded connections */
     void *ctx;
 };

@@ -61,7 +61,6 @@ void admin_count_long_head(struct admin *a, int64_t bytes)
 /* The API keeps several copies of a head, so long ones have a common limit. */
 static void admin_request_check_head(struct admin_request *rq)
 {
-    enum { MEMORY_DIVISOR = 16 };
     const struct admin *a = rq->admin;
     size_t bytes = strlen(rq->head.target);
     for (const char *const *h = rq->head.headers; *h; h++) {
@@ -72,7 +71,8 @@ static void admin_request_check_head(struct admin_request *rq)
     }
     if (!memory_allows(a->config.budget, MEMORY_LASTING, a->long_head_bytes,
                        a->long_head_bytes <=
-                           a->config.memory_bytes / MEMORY_DIVISOR)) {
+                           a->config.memory_bytes /
+                               ADMIT_HTTP_LONG_HEADS_DIVISOR)) {
         memory_refuse(a->config.budget, REFUSAL_MEMORY,
                       slice_str(rq->head.remote),
                       "too many open requests have long URLs or headers");
@@ -145,13 +145,14 @@ static void admin_request_finish(struct admin_request *rq, bool is_complete)
  * memory, a few large ones still pass, so that monitoring continues. */
 static bool admin_page_has_room(struct admin *a, size_t size)
 {
-    enum { SMALL_BYTES = 4 << 10, PAUSE_MS = 100 };
-    if (size <= SMALL_BYTES || memory_for_responses(a->config.budget) > 0) {
+    if (size <= ADMIT_HTTP_SMALL_PAGE_BYTES ||
+        memory_for_responses(a->config.budget) > 0) {
         return true;
     }
     uint64_t now_ms = loop_now_ms(a->config.loop);
     bool is_due = now_ms >= a->next_page_ms;
-    a->next_page_ms = is_due ? now_ms + PAUSE_MS : a->next_page_ms;
+    a->next_page_ms =
+        is_due ? now_ms + ADMIT_HTTP_PAGE_PAUSE_MS : a->next_page_ms;
     return is_due;
 }
 
@@ -301,7 +302,7 @@ uint64_t admin_request_owner(const struct admin_request *rq)
 void admin_request_hold_output(const struct admin_request *rq,
                                struct memory_holder *h, size_t bytes)
 {
-    if (bytes <= ADMIT_TINY_BYTES) {
+    if (bytes <= ADMIT_HTTP_TINY_OUTPUT_BYTES) {
         account_release(h, MEMORY_HTTP_OUTPUT);
     } else if (rq) {
         account_hold(rq->admin->config.budget, h, admin_request_owner(rq),

@@ -32,7 +32,8 @@ bool api_allowance_take(struct grpc_call *call, uint64_t bytes)
     struct api_tenant *t = charge->account;
     struct memory_budget *budget = a->config.budget;
     if (bytes == 0 || memory_admits_read(budget) ||
-        (bytes <= ADMIT_SMALL_BYTES && memory_for_responses(budget) > 0)) {
+        (bytes <= ADMIT_SMALL_RESPONSE_BYTES &&
+         memory_for_responses(budget) > 0)) {
         bytes = 0;
     } else if (t->response_bytes - charge->response_bytes + bytes >
                    memory_allowance(budget) ||

@@ -9,7 +9,7 @@ static inline void api_charge_tenant(const struct api *a, struct api_tenant *t,
                                      uint64_t bytes)
 {
     t->call_bytes = bytes;
-    bytes -= bytes % GRPC_PARTIAL_SMALL_BYTES;
+    bytes -= bytes % ADMIT_ACCOUNT_STEP_BYTES;
     if (bytes != t->calls.bytes) {
         account_hold(a->config.budget, &t->calls, t->link.hash, MEMORY_CALLS,
                      bytes);
@@ -31,7 +31,7 @@ static bool api_charge_fits(struct grpc_call *call, uint64_t bytes)
         .owner = charge->owner,
         .kind = MEMORY_CALLS,
         .held_bytes = charge->bytes,
-        .is_small = charge->bytes + bytes <= ADMIT_SMALL_BYTES,
+        .is_small = charge->bytes + bytes <= ADMIT_SMALL_REQUEST_BYTES,
         .is_lasting = grpc_call_method(call)->kind == GRPC_BIDI_STREAM,
     };
     return account_allows(api_of(call)->config.budget, &r);

@@ -36,7 +36,7 @@ uint64_t api_pass_renew(struct api *a)
 bool api_pass_has_time(const struct api *a)
 {
     return a->config.loop == NULL ||
-           api_work_since(a, a->passes->reads_began) < ADMIT_PASS_WORK;
+           api_work_since(a, a->passes->reads_began) < ADMIT_PASS_READ_WORK;
 }
 
 /* The store and the watch hub count their own memory. */

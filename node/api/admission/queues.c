@@ -58,7 +58,7 @@ bool api_queue_run_next(struct api *a, enum queue_kind need)
         return false;
     }
     uint64_t before = api_total_work(a);
-    api_pass_spend(a, ADMIT_CALL_BYTES);
+    api_pass_spend(a, ADMIT_QUEUED_CALL_WORK);
     w->run(w);
     /* On a narrow link, a whole turn of proposals would take seconds. */
     if (need == QUEUE_READ ||
@@ -91,9 +91,9 @@ static bool api_slot_fits(const struct api *a, const struct api_tenant *t,
                           enum queue_kind need)
 {
     uint32_t limit = slots_max[need];
-    bool is_light = t->slot_count < limit / ADMIT_LIGHT_DIVISOR;
+    bool is_light = t->slot_count < limit / ADMIT_SLOT_LIGHT_DIVISOR;
     return a->scheduler->slot_counts[need] <
-           limit + (is_light ? limit / ADMIT_RESERVE_DIVISOR : 0);
+           limit + (is_light ? limit / ADMIT_SLOT_RESERVE_DIVISOR : 0);
 }
 
 static bool api_waiter_may_forward(void *ctx, struct waiter *w)
@@ -120,7 +120,7 @@ bool api_queues_run(struct api *a)
      * a few begin, because their first slices do not show their size. */
     uint64_t before = api_total_work(a);
     for (int i = 0;
-         i < 2 * ADMIT_TURN_SLICES && memory_admits_read(a->config.budget) &&
+         i < ADMIT_PASS_RESUMED_READS && memory_admits_read(a->config.budget) &&
          api_queue_run_next(a, QUEUE_MEMORY) && api_queue_has_time(a, before);
          i++) {
     }
@@ -128,7 +128,7 @@ bool api_queues_run(struct api *a)
     while (api_queue_run_next(a, QUEUE_READ) && api_queue_has_time(a, before)) {
     }
     before = api_total_work(a);
-    for (int i = 0; i < 2 * ADMIT_TURN_SLICES &&
+    for (int i = 0; i < ADMIT_PASS_ALLOWANCE_READS &&
                     fair_queue_find(&a->scheduler->queues[QUEUE_ALLOWANCE],
                                     api_waiter_has_allowance, a) &&
                     api_queue_run_next(a, QUEUE_ALLOWANCE) &&

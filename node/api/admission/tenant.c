@@ -5,14 +5,6 @@
 #include "base/text.h"
 #include "internal.h"
 
-enum {
-    /* With these, the watches, leases or connections of a user take at most an
-       eighth of the memory. */
-    MEMORY_PER_WATCH = 16 << 10,
-    MEMORY_PER_LEASE = 2 << 10,
-    MEMORY_PER_CONNECTION = 256 << 10,
-};
-
 /* ---- the table ---- */
 
 static void api_tenant_unref(struct api_tenant *t)
@@ -58,14 +50,14 @@ struct limit_numbers api_tenant_limits(const struct api *a, struct slice name,
     if (is_user) {
         n.watches = n.watches ? n.watches
                               : api_tenant_default(a, LIMIT_WATCHES_DEFAULT,
-                                                   MEMORY_PER_WATCH);
+                                                   ADMIT_PER_WATCH_BYTES);
         n.leases = n.leases ? n.leases
                             : api_tenant_default(a, LIMIT_LEASES_DEFAULT,
-                                                 MEMORY_PER_LEASE);
+                                                 ADMIT_PER_LEASE_BYTES);
         n.connections = n.connections
                             ? n.connections
                             : api_tenant_default(a, LIMIT_CONNECTIONS_DEFAULT,
-                                                 MEMORY_PER_CONNECTION);
+                                                 ADMIT_PER_CONNECTION_BYTES);
     }
     n.watches = n.watches == QUOTA_NONE ? 0 : n.watches;
     n.leases = n.leases == QUOTA_NONE ? 0 : n.leases;
@@ -174,7 +166,7 @@ void api_tenants_tick(struct api *a, uint64_t now_ms)
 {
     struct api_tenants *all = a->tenants;
     if (now_ms >= all->sweep_ms) {
-        all->sweep_ms = now_ms + ADMIT_IDLE_TENANT_MS;
+        all->sweep_ms = now_ms + ADMIT_TENANT_SWEEP_MS;
         list_each(it, next, &all->all)
         {
             struct api_tenant *t = container_of(it, struct api_tenant, in_all);

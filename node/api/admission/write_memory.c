@@ -5,12 +5,6 @@
  */
 #include "internal.h"
 
-enum {
-    /* Leases leave an eighth of the memory for requests, and a third for the
-     * log and unflushed writes, which need no more than this. */
-    WRITE_PATH_BYTES_MAX = 80 << 20,
-};
-
 enum memory_verdict api_memory_request(struct api *a, uint64_t bytes)
 {
     return memory_request(a->config.budget, bytes,
@@ -25,10 +19,10 @@ uint64_t api_entry_memory_max(const struct api *a)
     }
     /* Asking for most of the memory makes a large process return what it has
      * freed. */
-    int64_t bytes = budget->measure(5 * budget->unit) + memory_unread(budget) +
-                    budget->bytes[MEMORY_READS] +
+    int64_t bytes = budget->measure(ADMIT_ENTRY_MEASURE_UNITS * budget->unit) +
+                    memory_unread(budget) + budget->bytes[MEMORY_READS] +
                     (int64_t)mvcc_flushing_bytes(*a->mvcc);
-    /* Watches and connections leave an eighth, including the reserve. */
+    /* Watches and connections leave a unit, including the reserve. */
     return (uint64_t)(bytes > budget->unit ? bytes : budget->unit);
 }
 
@@ -36,9 +30,9 @@ enum memory_verdict api_memory_ask_peers(const struct api *a, uint64_t bytes,
                                          uint64_t *refresh)
 {
     const struct api_callbacks *c = &a->config.callbacks;
-    /* A member of the same size always has room for an eighth. */
+    /* A member of the same size always has room for a unit. */
     if (c->peer_entry_memory == NULL ||
-        (bytes <= a->config.memory_bytes / 8 &&
+        (bytes <= a->config.memory_bytes / ADMIT_MEMORY_UNITS &&
          bytes <= c->peer_entry_memory(c->ctx, NULL))) {
         return MEMORY_FITS;
     }
@@ -65,10 +59,12 @@ void api_memory_promise(struct api *a, int64_t bytes)
 int api_memory_check_leases(const struct api *a)
 {
     const struct lessor *l = a->config.lessor;
-    uint64_t memory = a->config.memory_bytes, third = memory / 3;
-    uint64_t limit =
-        memory - memory / 8 -
-        (third < WRITE_PATH_BYTES_MAX ? third : WRITE_PATH_BYTES_MAX);
+    uint64_t memory = a->config.memory_bytes;
+    uint64_t write_path = memory / ADMIT_LEASE_WRITE_PATH_DIVISOR;
+    uint64_t limit = memory - memory / ADMIT_LEASE_REQUESTS_DIVISOR -
+                     (write_path < ADMIT_LEASE_WRITE_PATH_BYTES
+                          ? write_path
+                          : ADMIT_LEASE_WRITE_PATH_BYTES);
     uint64_t bytes = lease_memory_bytes(l) +
                      apply_revocation_memory(a->config.apply, lease_largest(l));
     return memory && bytes > limit ? API_LEASES_TOO_LARGE : 0;
@@ -108,7 +104,7 @@ bool api_can_apply(struct api *a)
     a->writes->next.memory = is_at_risk ? api_memory_of_next_entry(a) : 0;
     a->writes->next.index = is_at_risk ? a->writes->next.index : 0;
     api_memory_promise(a, 0);
-    return a->writes->next.memory <= ADMIT_LARGE_BYTES ||
+    return a->writes->next.memory <= ADMIT_UNCHECKED_BYTES ||
            (memory_pressure(budget) != PRESSURE_HARD &&
             (!must_flush ||
              memory_reclaim(budget, budget->unit) >= budget->unit));

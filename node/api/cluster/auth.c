@@ -392,10 +392,10 @@ static bool api_auth_has_many_logins(const struct api *a, uint64_t owner)
                           &a->scheduler->queues[QUEUE_HASHER], owner),
                       *it = waits;
     int count = 0;
-    while (waits && count < ADMIT_CROWD_SLOTS && (it = it->next) != waits) {
+    while (waits && count < ADMIT_WAITING_LOGINS && (it = it->next) != waits) {
         count++;
     }
-    return count == ADMIT_CROWD_SLOTS && limits_exist(a->limits);
+    return count == ADMIT_WAITING_LOGINS && limits_exist(a->limits);
 }
 
 /* No password contains a zero byte; as a C string it would be compared only up

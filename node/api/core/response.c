@@ -30,7 +30,7 @@ struct bytes *api_body_detach(struct buf *body)
     uint8_t *data = buf_detach(body, &size);
     /* Spare capacity is not counted, and small responses are not rationed. */
     if (capacity - size > size / 4 ||
-        size <= API_BODY_ROOM + ADMIT_SMALL_BYTES) {
+        size <= API_BODY_ROOM + ADMIT_SMALL_RESPONSE_BYTES) {
         data = mem_realloc(data, size);
     }
     return bytes_init(data, (uint32_t)(size - API_BODY_ROOM));
@@ -38,9 +38,10 @@ struct bytes *api_body_detach(struct buf *body)
 
 size_t api_body_bytes_max(const struct memory_budget *budget, uint64_t promised)
 {
-    int64_t half = memory_for_responses(budget) / 2;
-    uint64_t bytes = promised + (half < ADMIT_LARGE_BYTES ? ADMIT_LARGE_BYTES
-                                                          : (uint64_t)half);
+    int64_t room = memory_for_responses(budget) / ADMIT_RESPONSE_COPIES;
+    uint64_t bytes =
+        promised + (room < ADMIT_SAFE_RESPONSE_BYTES ? ADMIT_SAFE_RESPONSE_BYTES
+                                                     : (uint64_t)room);
     return bytes < APPLY_BODY_BYTES_MAX ? bytes : APPLY_BODY_BYTES_MAX;
 }
 

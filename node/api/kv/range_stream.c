@@ -11,7 +11,7 @@
  * the store from the next key on. There is no view while the client does not
  * read.
  *
- * While memory is short, a stream sends its first ADMIT_SMALL_BYTES as
+ * While memory is short, a stream sends its first ADMIT_SMALL_RESPONSE_BYTES as
  * freely as a small Range. It needs half of its tenant's allowance only for the
  * rest.
  */
@@ -142,7 +142,7 @@ static bool range_stream_exceeds_small(const struct range_stream *s)
         return false;
     }
     if (s->is_sorted) {
-        return !s->is_read || s->sorted.size > ADMIT_SMALL_BYTES;
+        return !s->is_read || s->sorted.size > ADMIT_SMALL_RESPONSE_BYTES;
     }
     return s->job.paused && (range_stream_is_one_message(s) ||
                              range_stream_message_size(s) == 0);
@@ -156,7 +156,9 @@ static int range_stream_read(struct range_stream *s, struct mvcc *m,
     int err = 0;
     if (!s->is_sorted) {
         s->job.room_bytes =
-            s->is_small ? API_BODY_ROOM + ADMIT_SMALL_BYTES - s->sent_bytes : 0;
+            s->is_small
+                ? API_BODY_ROOM + ADMIT_SMALL_RESPONSE_BYTES - s->sent_bytes
+                : 0;
         err = api_parts_step(m, &s->parts, &s->job, &s->body);
         *ret_last = s->job.done;
         *ret_whole = s->job.done || s->job.paused;
@@ -501,7 +503,7 @@ static bool range_stream_may_be_small(const struct range_stream *s)
     size_t bytes = s->is_sorted ? s->sorted.size
                                 : s->sent_bytes + s->parts.size + s->body.size;
     return !s->has_outgrown && !s->job.is_store_pinned &&
-           bytes <= ADMIT_SMALL_BYTES;
+           bytes <= ADMIT_SMALL_RESPONSE_BYTES;
 }
 
 /* Takes the memory for the next slice. False: the allowance is used up. */
@@ -511,7 +513,7 @@ static bool range_stream_reserve(struct range_stream *s)
     s->is_small = is_short && range_stream_may_be_small(s);
     bool has_room =
         s->is_small
-            ? api_allowance_take(s->call, ADMIT_SMALL_BYTES)
+            ? api_allowance_take(s->call, ADMIT_SMALL_RESPONSE_BYTES)
             : api_allowance_take_half(s->call, s->parts.unread_bytes +
                                                    grpc_call_queued(s->call));
     s->is_small &= has_room;

@@ -131,7 +131,7 @@ int api_ranges_count(struct api_ranges *r)
 bool api_ranges_are_small(const struct api_ranges *r)
 {
     return r->parts.unread_bytes <=
-           ADMIT_LARGE_BYTES + mvcc_view_bytes(r->view);
+           ADMIT_ALLOWANCE_WHOLE_BYTES + mvcc_view_bytes(r->view);
 }
 
 void api_ranges_release(struct api_ranges *r)

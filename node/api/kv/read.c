@@ -226,7 +226,8 @@ static bool api_read_exceeds_http_budget(const struct read_call *r)
     const struct memory_budget *budget = r->ranges.parts.budget;
     return grpc_call_is_local(r->base.call) && budget && budget->unit &&
            memory_is_strict(budget) &&
-           r->ranges.parts.size > (uint64_t)budget->unit / 2;
+           r->ranges.parts.size >
+               (uint64_t)budget->unit / ADMIT_HTTP_RANGE_DIVISOR;
 }
 
 /* True: the call has its response, waits for memory, or an I/O thread has taken
@@ -296,7 +297,8 @@ static void api_read_continue_rationed(struct api_call *c);
 static void api_read_await_rationed(struct read_call *r)
 {
     int err = 0;
-    if (!api_read_is_pinned(r) && api_read_held_bytes(r) <= ADMIT_SMALL_BYTES) {
+    if (!api_read_is_pinned(r) &&
+        api_read_held_bytes(r) <= ADMIT_SMALL_RESPONSE_BYTES) {
         buf_trim(r->ranges.body);
         err =
             api_parts_charge(&r->ranges.parts, r->base.call, &r->charged_bytes);
@@ -423,11 +425,6 @@ static void api_read_on_key_lease(void *ctx, int err, struct slice response)
  * continues, because the leader may be slower, or may not know the request. */
 static bool api_read_poll_renewal(struct waiter *w)
 {
-    enum {
-        OWN_READ_MS = 100,
-        /* Lookups at a frozen leader must leave slots for the renewals. */
-        SLOTS_MAX = ADMIT_FORWARD_SLOTS / 4,
-    };
     struct read_call *r = container_of(w, struct read_call, base.deferral);
     struct api_call *c = &r->base;
     struct api *a = c->api;
@@ -435,9 +432,9 @@ static bool api_read_poll_renewal(struct waiter *w)
     if (c->waiting != API_READING || api_is_leader(a)) {
         return true;
     }
-    if (api_now_ms(a) - c->requested_ms < OWN_READ_MS ||
+    if (api_now_ms(a) - c->requested_ms < ADMIT_LEASE_LOOKUP_MS ||
         !replica_has_leader(a->config.replica) ||
-        a->scheduler->slot_counts[QUEUE_FORWARD] >= SLOTS_MAX ||
+        a->scheduler->slot_counts[QUEUE_FORWARD] >= ADMIT_LEASE_LOOKUP_SLOTS ||
         !api_slot_is_free(a, t, QUEUE_FORWARD)) {
         return false;
     }

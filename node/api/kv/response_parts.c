@@ -46,7 +46,8 @@ int api_parts_count(struct api_parts *p, size_t other_bytes)
     memory_count(p->budget, MEMORY_READS,
                  (int64_t)bytes - (int64_t)p->unread_bytes);
     p->unread_bytes = bytes;
-    return bytes > ADMIT_LARGE_BYTES && memory_for_responses(p->budget) < 0 &&
+    return bytes > ADMIT_SAFE_RESPONSE_BYTES &&
+                   memory_for_responses(p->budget) < 0 &&
                    (memory_is_strict(p->budget) ||
                     memory_reclaim(p->budget, 0) < 0)
                ? ERR_TOO_LARGE

@@ -185,8 +185,9 @@ static enum write_verdict api_write_ask_gate(struct api_queued_write *q)
         .work = q->work,
         .memory = q->memory,
         .fits = api_memory_request(a, q->memory),
-        .is_late =
-            api_now_ms(a) + a->config.request_timeout_ms / 2 >= q->refuse_ms,
+        .is_late = api_now_ms(a) +
+                       a->config.request_timeout_ms / ADMIT_LAG_LATE_DIVISOR >=
+                   q->refuse_ms,
     };
     if (cost.fits == MEMORY_FITS) {
         cost.fits =

@@ -156,9 +156,8 @@ void api_expire_adjust_grace(struct api *a)
  * the grace period. */
 void api_expire_excuse_step(struct api *a, uint64_t work)
 {
-    enum { LONG_STEP_WORK = 4 * ADMIT_PASS_WORK };
     struct api_grace *g = &a->leases->grace;
-    if (work < LONG_STEP_WORK || g->tick_ms == 0) {
+    if (work < ADMIT_LONG_STEP_WORK || g->tick_ms == 0) {
         return;
     }
     uint64_t now_ms = api_clock_ms(a);

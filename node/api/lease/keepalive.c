@@ -265,7 +265,7 @@ static void keepalive_control_flow(struct api_stream *s)
     struct keepalive *ka = s->state;
     size_t most = memory_pressure(s->api->config.budget) == PRESSURE_NONE
                       ? API_KEEPALIVE_UNREAD_BYTES
-                      : ADMIT_TINY_BYTES;
+                      : ADMIT_KEEPALIVE_UNREAD_BYTES;
     bool is_unread = grpc_call_queued(s->call) > most;
     if (is_unread) {
         grpc_call_on_drain(s->call, most / 2, keepalive_drained);

@@ -21,12 +21,12 @@ api_stream_takes_events(struct api_stream *s,
 {
     bool is_ample = memory_pressure(s->api->config.budget) == PRESSURE_NONE;
     if (grpc_call_queued(s->call) <=
-        (is_ample ? API_WATCH_QUEUE_BYTES : ADMIT_TINY_BYTES)) {
+        (is_ample ? API_WATCH_QUEUE_BYTES : ADMIT_WATCH_UNREAD_BYTES)) {
         return true;
     }
-    grpc_call_on_drain(s->call,
-                       is_ample ? API_WATCH_DRAINED_BYTES : ADMIT_TINY_BYTES,
-                       drained);
+    grpc_call_on_drain(
+        s->call, is_ample ? API_WATCH_DRAINED_BYTES : ADMIT_WATCH_UNREAD_BYTES,
+        drained);
     return false;
 }
 

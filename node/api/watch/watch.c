@@ -118,7 +118,8 @@ int api_watch_check_size(const struct api *a, size_t size)
     watch_get_stats(a->config.watch, &stats);
     /* A tenant's number of watches or calls bounds the memory of short keys. */
     if (size > WATCH_SHORT_BYTES_MAX && budget && memory_is_strict(budget) &&
-        stats.long_key_bytes + size > (uint64_t)budget->unit / 2) {
+        stats.long_key_bytes + size >
+            (uint64_t)budget->unit / ADMIT_WATCH_KEYS_DIVISOR) {
         return API_WATCH_KEYS_TOO_LARGE;
     }
     return memory_allows(budget, MEMORY_LASTING, watch_memory_bytes(&stats),
@@ -207,8 +208,8 @@ void api_watch(struct grpc_call *call, struct slice message)
     if (s->blocked_count > API_WATCH_UNREAD_MAX) {
         grpc_call_hold(call); /* until api_watch_drained() */
     } else if (memory_pressure(s->api->config.budget) != PRESSURE_NONE &&
-               grpc_call_queued(call) > ADMIT_TINY_BYTES) {
-        grpc_call_on_drain(call, ADMIT_TINY_BYTES, api_watch_drained);
+               grpc_call_queued(call) > ADMIT_WATCH_UNREAD_BYTES) {
+        grpc_call_on_drain(call, ADMIT_WATCH_UNREAD_BYTES, api_watch_drained);
         grpc_call_hold(call);
     }
     API_CALL_HOOKS(s->api, watch_request, call, slice_of(NULL, 0), 0);

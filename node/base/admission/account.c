@@ -92,10 +92,10 @@ bool account_allows(struct memory_budget *b, const struct account_request *r)
     }
     uint64_t total = (uint64_t)b->bytes[r->kind], limit = (uint64_t)b->unit;
     uint64_t own = account_without(account_bytes(b, r->owner, r->kind), r);
-    bool is_crowded = total > 2 * limit;
+    bool is_crowded = total > ADMIT_CROWDED_UNITS * limit;
     limit /= is_crowded ? ADMIT_CROWDED_DIVISOR : 1;
     /* A tenant's large requests must not stop its small ones. */
-    limit += r->is_small ? limit / 2 : 0;
+    limit += r->is_small ? limit / ADMIT_SMALL_EXTRA_DIVISOR : 0;
     enum memory_use use = r->is_lasting ? MEMORY_LASTING
                           : r->is_small ? MEMORY_SMALL_REQUEST
                                         : MEMORY_LARGE_REQUEST;
@@ -111,6 +111,6 @@ bool account_allows_http_output(struct memory_budget *b, uint64_t owner)
     pthread_mutex_lock(&b->accounts_mutex);
     uint64_t tenants = b->accounts.count;
     pthread_mutex_unlock(&b->accounts_mutex);
-    return b->bytes[MEMORY_HTTP_OUTPUT] <= ADMIT_LARGE_BYTES ||
+    return b->bytes[MEMORY_HTTP_OUTPUT] <= ADMIT_HTTP_UNREAD_MIN_BYTES ||
            bytes <= memory_headroom(b, tenants);
 }

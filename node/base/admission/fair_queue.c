@@ -150,7 +150,7 @@ void fair_queue_run_slice(struct fair_queue *q, bool is_exclusive,
         w->since_ms = (uint32_t)now_ms;
         keeps_turn = ++w->slice_count % ADMIT_TURN_SLICES || is_exclusive;
         list_insert(&fair_queue_current(q)->waiters,
-                    keeps_turn ? 0 : ADMIT_TURN_SLICES - 1, &w->link);
+                    keeps_turn ? 0 : ADMIT_ALTERNATING_READS - 1, &w->link);
     }
     if (!keeps_turn) {
         fair_queue_end_turn(q);

@@ -15,15 +15,10 @@ static uint64_t memory_now_ms(const struct memory_budget *b)
     return b->clock_ms ? b->clock_ms() : 0;
 }
 
-static int64_t memory_half(const struct memory_budget *b)
-{
-    return b->unit * ADMIT_SHARE_DIVISOR / 2;
-}
-
-/* Responses may always use this much. It is also the unit of the margins. */
+/* Responses may always use this much. */
 static int64_t memory_reserve(const struct memory_budget *b)
 {
-    return b->unit / ADMIT_RESERVE_DIVISOR;
+    return b->unit / ADMIT_RESPONSE_RESERVE_DIVISOR;
 }
 
 /* ---- what is left ---- */
@@ -44,15 +39,14 @@ int64_t memory_counted(const struct memory_budget *b)
 
 bool memory_is_full(const struct memory_budget *b)
 {
-    return b && b->unit && memory_counted(b) >= memory_half(b) + b->unit;
+    return b && b->unit && memory_counted(b) >= ADMIT_FULL_UNITS * b->unit;
 }
 
-/* An estimate leaves three units for the log, leases and the allocator. */
 static int64_t memory_measure(const struct memory_budget *b, int64_t wanted)
 {
     int64_t promised = b->promised;
     return b->measure ? b->measure(wanted + promised) - promised
-                      : memory_half(b) + b->unit - memory_counted(b);
+                      : ADMIT_ESTIMATED_UNITS * b->unit - memory_counted(b);
 }
 
 int64_t memory_available(const struct memory_budget *b)
@@ -78,28 +72,34 @@ int64_t memory_for_responses(const struct memory_budget *b)
     }
     int64_t used = memory_responses(b);
     int64_t left = max_i64(memory_available(b), memory_reserve(b) - used);
-    return memory_is_strict(b) ? min_i64(left, memory_half(b) - used) : left;
+    return memory_is_strict(b)
+               ? min_i64(left, ADMIT_STRICT_RESPONSE_UNITS * b->unit - used)
+               : left;
 }
 
 int64_t memory_headroom(const struct memory_budget *b, uint64_t tenants)
 {
-    int64_t kept = b->unit / 2, left = memory_for_responses(b);
-    bool are_few = (int64_t)tenants <= kept / ADMIT_LARGE_BYTES + 2;
-    return are_few ? max_i64(left, ADMIT_LARGE_BYTES) : left - kept;
+    int64_t kept = b->unit / ADMIT_HEADROOM_KEPT_DIVISOR,
+            left = memory_for_responses(b);
+    bool are_few = (int64_t)tenants <=
+                   kept / ADMIT_HEADROOM_MIN_BYTES + ADMIT_HEADROOM_FEW_TENANTS;
+    return are_few ? max_i64(left, ADMIT_HEADROOM_MIN_BYTES) : left - kept;
 }
 
 uint64_t memory_allowance(const struct memory_budget *b)
 {
     int64_t left = b ? memory_headroom(b, b->allowances) : UNLIMITED;
-    left = max_i64(left, 2 * ADMIT_SMALL_BYTES);
-    return (uint64_t)max_i64(left / ADMIT_SHARE_DIVISOR,
-                             min_i64(left, ADMIT_LARGE_BYTES));
+    left = max_i64(left, ADMIT_ALLOWANCE_MIN_BYTES);
+    return (uint64_t)max_i64(left / ADMIT_ALLOWANCE_DIVISOR,
+                             min_i64(left, ADMIT_ALLOWANCE_WHOLE_BYTES));
 }
 
-/* Half of the memory is the largest margin, and a request is copied twice. */
+/* Uploads leave the largest margin free, so that none of them is rejected. */
 int64_t memory_uploads_max(const struct memory_budget *b)
 {
-    return max_i64((memory_available(b) - memory_half(b)) / 3, b->unit / 2);
+    return max_i64((memory_available(b) - ADMIT_MARGIN_MAX_UNITS * b->unit) /
+                       ADMIT_UPLOAD_COPIES,
+                   b->unit / ADMIT_UPLOAD_MIN_DIVISOR);
 }
 
 /* ---- pressure ---- */
@@ -120,9 +120,11 @@ enum memory_pressure memory_pressure_of(const struct memory_budget *b,
     /* The margin has to last until slow readers are disconnected. */
     bool is_over_budget = responses > b->unit;
     int64_t margin =
-        (is_over_budget ? 2 * b->unit : responses) + memory_requested(b);
+        (is_over_budget ? ADMIT_PRESSURE_MARGIN_UNITS * b->unit : responses) +
+        memory_requested(b);
     int64_t available = memory_measure(b, margin);
-    if (available < 0 || (responses > memory_half(b) && memory_is_strict(b))) {
+    if (available < 0 || (responses > ADMIT_STRICT_RESPONSE_UNITS * b->unit &&
+                          memory_is_strict(b))) {
         return PRESSURE_HARD;
     }
     return available < margin || (is_over_budget && memory_is_strict(b))
@@ -140,20 +142,24 @@ bool memory_admits_read(const struct memory_budget *b)
 
 /* ---- allocations ---- */
 
+static int64_t memory_basic_margin(const struct memory_budget *b)
+{
+    return b->unit / ADMIT_MARGIN_DIVISOR;
+}
+
 int64_t memory_margin(const struct memory_budget *b, enum memory_use use,
                       bool is_in_budget)
 {
     if (use == MEMORY_LASTING) {
-        return 2 * memory_reserve(b);
+        return ADMIT_LASTING_MARGINS * memory_basic_margin(b);
     }
     if (use == MEMORY_SMALL_REQUEST) {
-        return is_in_budget ? 0 : memory_reserve(b);
+        return is_in_budget ? 0 : memory_basic_margin(b);
     }
-    /* Large requests leave a unit each for their copies in the log and the
-     * store, and for the entries of other members. */
-    return is_in_budget ? memory_reserve(b)
-                        : max_i64(3 * b->unit, min_i64(ADMIT_WRITE_PATH_BYTES,
-                                                       memory_half(b)));
+    return is_in_budget ? memory_basic_margin(b)
+                        : max_i64(ADMIT_OVER_BUDGET_MARGIN_UNITS * b->unit,
+                                  min_i64(ADMIT_OVER_BUDGET_MARGIN_BYTES,
+                                          ADMIT_MARGIN_MAX_UNITS * b->unit));
 }
 
 bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
@@ -163,8 +169,7 @@ bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
         return false;
     }
     if (memory_is_unlimited(b) ||
-        used <=
-            (uint64_t)b->unit / (ADMIT_LIGHT_DIVISOR / ADMIT_SHARE_DIVISOR)) {
+        used <= (uint64_t)b->unit / ADMIT_LIGHT_USE_DIVISOR) {
         return true;
     }
     int64_t margin = memory_margin(b, use, is_in_budget);
@@ -180,7 +185,7 @@ enum memory_verdict memory_request(struct memory_budget *b, uint64_t bytes,
                                    int64_t freed_soon)
 {
     int64_t wanted = (int64_t)bytes;
-    if (bytes <= ADMIT_LARGE_BYTES || memory_is_unlimited(b) ||
+    if (bytes <= ADMIT_UNCHECKED_BYTES || memory_is_unlimited(b) ||
         memory_measure(b, wanted) >= wanted) {
         return MEMORY_FITS;
     }
@@ -192,7 +197,7 @@ enum memory_verdict memory_request(struct memory_budget *b, uint64_t bytes,
     }
     if (wanted >= memory_requested(b)) {
         b->requested = wanted;
-        b->requested_until_ms = memory_now_ms(b) + 2 * ADMIT_CHECK_MS;
+        b->requested_until_ms = memory_now_ms(b) + ADMIT_MEMORY_CLAIM_MS;
     }
     memory_note_wait(b);
     return MEMORY_WAIT;

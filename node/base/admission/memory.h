@@ -25,7 +25,7 @@ struct memory_budget {
     uint64_t (*clock_ms)(void); /* may be NULL */
     atomic_bool has_limits;     /* The operator has set a limit. */
     /* A read with a view keeps the store from reusing freed pages. While this
-     * is set, it must give the view up after ADMIT_PATIENCE_MS. */
+     * is set, it must give the view up after ADMIT_VIEW_MS. */
     atomic_bool views_expire;
 
     atomic_int_least64_t bytes[MEMORY_KINDS];
@@ -84,7 +84,8 @@ static inline int64_t memory_unread(const struct memory_budget *b)
 /* All kinds together. The store counts only up to a unit, because a slow flush
  * alone must not make requests fail. `b` must not be NULL. */
 int64_t memory_counted(const struct memory_budget *b);
-bool memory_is_full(const struct memory_budget *b); /* 5/8 is counted */
+/* Whether that has reached ADMIT_FULL_UNITS. */
+bool memory_is_full(const struct memory_budget *b);
 
 /* ---- what is left ---- */
 
@@ -124,7 +125,7 @@ static inline enum memory_pressure
 memory_pressure(const struct memory_budget *b)
 {
     uint64_t unread = b ? (uint64_t)memory_unread(b) : 0;
-    return b && unread * ADMIT_RESERVE_DIVISOR > (uint64_t)b->unit
+    return b && unread * ADMIT_RESPONSE_RESERVE_DIVISOR > (uint64_t)b->unit
                ? memory_pressure_of(b, (int64_t)unread)
                : PRESSURE_NONE;
 }
@@ -147,19 +148,20 @@ bool memory_allows(struct memory_budget *b, enum memory_use use, uint64_t used,
 /* Whether this much can be allocated now. */
 static inline bool memory_fits(const struct memory_budget *b, uint64_t bytes)
 {
-    return bytes <= ADMIT_LARGE_BYTES ||
+    return bytes <= ADMIT_UNCHECKED_BYTES ||
            memory_reclaim(b, (int64_t)bytes) >= (int64_t)bytes;
 }
 
 enum memory_verdict { MEMORY_FITS, MEMORY_WAIT, MEMORY_TOO_LARGE };
 /* The same for a caller that can wait until responses are read and writes are
  * applied. `freed_soon` is added to the memory that this will free. After
- * MEMORY_WAIT, ask again within ADMIT_CHECK_MS; new reads leave the memory
- * alone in the meantime. Loop thread only. */
+ * MEMORY_WAIT, ask again within ADMIT_MEMORY_CLAIM_MS; new reads leave the
+ * memory alone in the meantime. Loop thread only. */
 enum memory_verdict memory_request(struct memory_budget *b, uint64_t bytes,
                                    int64_t freed_soon);
 
-/* Call at least every ADMIT_CHECK_MS while a request waits for memory. */
+/* Call at least every ADMIT_READER_CHECK_MS while a request waits for memory.
+ */
 static inline void memory_note_wait(struct memory_budget *b)
 {
     if (b) {
@@ -179,7 +181,7 @@ static inline bool memory_views_expire(const struct memory_budget *b)
 static inline bool memory_view_has_expired(const struct memory_budget *b,
                                            uint64_t age_ms)
 {
-    return age_ms >= ADMIT_PATIENCE_MS && memory_views_expire(b);
+    return age_ms >= ADMIT_VIEW_MS && memory_views_expire(b);
 }
 
 #endif

@@ -23,8 +23,8 @@ struct output_usage {
 
 /* Adds the changes to the budget, which may be NULL, unless they are small. */
 void output_usage_report(struct memory_budget *b, struct output_usage *c);
-/* Call every ADMIT_CHECK_MS under memory pressure. `read` counts the bytes that
- * the client has read. */
+/* Call every ADMIT_READER_CHECK_MS under memory pressure. `read` counts the
+ * bytes that the client has read. */
 bool slow_reader_must_close(const struct memory_budget *b,
                             struct output_usage *c, uint64_t read);
 void slow_reader_log(struct memory_budget *b, const char *client, size_t bytes);

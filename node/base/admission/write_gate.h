@@ -26,7 +26,7 @@ struct write_load {
 struct write_cost {
     uint64_t work, memory;
     enum memory_verdict fits; /* whether all members have the memory */
-    bool is_late;             /* It has waited for half of its timeout. */
+    bool is_late;             /* See ADMIT_LAG_LATE_DIVISOR. */
 };
 
 enum write_verdict {
@@ -46,7 +46,7 @@ static inline bool write_gate_is_open(const struct write_gate *g,
                                       uint64_t worst_work)
 {
     return !write_gate_lags(g) &&
-           g->work + worst_work <= g->limit / ADMIT_RESERVE_DIVISOR;
+           g->work + worst_work <= g->limit / ADMIT_WRITE_UNWEIGHED_DIVISOR;
 }
 
 enum write_verdict write_gate_check(const struct write_gate *g,

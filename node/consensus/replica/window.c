@@ -31,15 +31,17 @@ void replica_window_resize(struct replica *r)
 {
     struct replica_window *w = &r->window;
     const struct raft_conf_state *conf = raft_conf(r->raft);
-    uint64_t period_ms = r->config.request_timeout_ms / ADMIT_RESERVE_DIVISOR;
-    uint64_t least = ADMIT_WINDOW_BYTES / ADMIT_LIGHT_DIVISOR;
+    uint64_t period_ms =
+        r->config.request_timeout_ms / ADMIT_WINDOW_PERIOD_DIVISOR;
+    uint64_t least = ADMIT_WINDOW_MIN_BYTES;
     for (uint32_t i = 0; i < conf->voter_count; i++) {
         const struct health_member *m =
             health_member(r->health, conf->voters[i]);
         uint64_t ms = m ? m->fsync_now_us / 1000 +
-                              m->rtt_median_ms / ADMIT_RESERVE_DIVISOR
+                              m->rtt_median_ms / ADMIT_WINDOW_RTT_DIVISOR
                         : 0;
-        least = max_u64(least, ms * ADMIT_WINDOW_BYTES / ADMIT_STALL_MS);
+        least = max_u64(least,
+                        ms * ADMIT_WINDOW_BYTES / ADMIT_WINDOW_FULL_DELAY_MS);
     }
     uint64_t kept =
         w->bytes_max * period_ms / (period_ms + r->now_ms - w->resized_ms);
@@ -58,7 +60,7 @@ void replica_window_tick(struct replica *r)
         w->timed_ms = r->now_ms;
     }
     bool is_late = r->now_ms - w->timed_ms >= r->config.request_timeout_ms;
-    raft_cap_uncommitted(r->raft, is_late ? ADMIT_LARGE_BYTES : 0);
+    raft_cap_uncommitted(r->raft, is_late ? ADMIT_LATE_UNCOMMITTED_BYTES : 0);
     replica_window_resize(r);
 }
 

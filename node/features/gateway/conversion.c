@@ -60,10 +60,11 @@ const char *gateway_admit_wait(struct gateway_call *c)
 {
     struct memory_budget *b = c->gateway->config.budget;
     uint64_t owner = gateway_hash_client(c);
-    account_hold(b, &c->queued, owner, MEMORY_HTTP_QUEUED, ADMIT_SMALL_BYTES);
+    account_hold(b, &c->queued, owner, MEMORY_HTTP_QUEUED,
+                 ADMIT_HTTP_QUEUED_BYTES);
     return b && b->has_limits &&
                    account_bytes(b, owner, MEMORY_HTTP_QUEUED) >
-                       (uint64_t)b->unit / ADMIT_SHARE_DIVISOR
+                       (uint64_t)b->unit / ADMIT_HTTP_QUEUED_DIVISOR
                ? gateway_refuse(c, REFUSAL_LIMIT, PROTO_TOO_MANY_REQUESTS_TEXT)
                : NULL;
 }
@@ -90,7 +91,7 @@ static void gateway_conversion_on_pass(void *ctx)
     struct gateway_conversion *t = &g->conversion;
     struct waiter *w;
     t->spent_bytes = 0;
-    while (t->spent_bytes < ADMIT_PASS_JSON_BYTES &&
+    while (t->spent_bytes < ADMIT_JSON_PASS_REQUEST_BYTES &&
            (w = fair_queue_take(&t->queue, loop_now_ms(g->config.loop)))) {
         struct gateway_call *c = container_of(w, struct gateway_call, waiter);
         fair_queue_end_turn(&t->queue);
@@ -105,9 +106,9 @@ static void gateway_conversion_on_pass(void *ctx)
 static bool gateway_conversion_is_free(struct gateway_call *c)
 {
     return gateway_takes_many(c) && c->was_sent
-               ? c->body.size <= ADMIT_TINY_BYTES &&
+               ? c->body.size <= ADMIT_JSON_FREE_MESSAGE_BYTES &&
                      c->pass_ns != loop_pass_ns(c->gateway->config.loop)
-               : c->body.size <= ADMIT_STREAM_BYTES;
+               : c->body.size <= ADMIT_JSON_FREE_BODY_BYTES;
 }
 
 bool gateway_conversion_count(struct gateway_call *c, size_t bytes)
@@ -115,10 +116,11 @@ bool gateway_conversion_count(struct gateway_call *c, size_t bytes)
     struct gateway_conversion *t = &c->gateway->conversion;
     if (bytes) {
         c->pass_ns = loop_pass_ns(c->gateway->config.loop);
-        gateway_conversion_spend(
-            t, bytes > ADMIT_TINY_BYTES ? bytes : ADMIT_TINY_BYTES);
+        gateway_conversion_spend(t, bytes > ADMIT_JSON_MESSAGE_MIN_BYTES
+                                        ? bytes
+                                        : ADMIT_JSON_MESSAGE_MIN_BYTES);
     }
-    return t->spent_bytes < ADMIT_PASS_JSON_BYTES;
+    return t->spent_bytes < ADMIT_JSON_PASS_REQUEST_BYTES;
 }
 
 void gateway_conversion_wait(struct gateway_call *c)
@@ -140,7 +142,7 @@ bool gateway_conversion_take(struct gateway_call *c, const char **ret_error)
         return true;
     }
     if (!fair_queue_is_idle(&t->queue) ||
-        t->spent_bytes >= ADMIT_PASS_JSON_BYTES) {
+        t->spent_bytes >= ADMIT_JSON_PASS_REQUEST_BYTES) {
         if (c->was_sent || !(*ret_error = gateway_admit_wait(c))) {
             gateway_conversion_wait(c);
         }

@@ -335,8 +335,8 @@ void gateway_keep_body(struct gateway_call *c)
         return;
     }
     buf_trim(&c->body);
-    bool stays = bytes <= ADMIT_TINY_BYTES ||
-                 (!c->key && bytes > GRPC_PARTIAL_SMALL_BYTES);
+    bool stays = bytes <= ADMIT_HTTP_TINY_BODY_BYTES ||
+                 (!c->key && bytes > ADMIT_PARTIAL_SMALL_BYTES);
     if (!stays) {
         const struct account_request r = {.owner = gateway_hash_client(c),
                                           .kind = MEMORY_WAITING};

@@ -43,8 +43,9 @@ static bool proxy_admission_is_free(struct proxy *p)
     struct memory_budget *budget = &p->budget;
     return memory_admits_read(budget) &&
            (memory_unread(budget) <= budget->unit ||
-            memory_request(budget, 3 * (uint64_t)budget->unit, 0) !=
-                MEMORY_WAIT);
+            memory_request(budget,
+                           ADMIT_PROXY_FREE_UNITS * (uint64_t)budget->unit,
+                           0) != MEMORY_WAIT);
 }
 
 static void proxy_admission_take(struct proxy *p, struct grpc_call *call)
@@ -98,7 +99,7 @@ static void proxy_admission_retry(void *ctx)
     }
     if (!fair_queue_is_idle(&p->waiting)) {
         memory_note_wait(&p->budget);
-        timer_start(p->retry, ADMIT_RETRY_MS, 0);
+        timer_start(p->retry, ADMIT_MEMORY_RETRY_MS, 0);
     }
 }
 

@@ -132,7 +132,7 @@ static bool sharing_is_delayed(const struct sharing *s,
                                const struct shares_client *c)
 {
     return c->delayed_ms &&
-           sharing_now_ms(s) < c->delayed_ms + ADMIT_IDLE_TENANT_MS;
+           sharing_now_ms(s) < c->delayed_ms + ADMIT_SHARE_DELAYED_MS;
 }
 
 /* Frees idle clients, and updates the shares of the others. */
@@ -195,7 +195,7 @@ static void sharing_close_idle_ranges(const struct sharing *s,
     if (work_ns != c->work_ns) {
         c->work_ns = work_ns;
         c->worked_ms = sharing_now_ms(s);
-    } else if (sharing_now_ms(s) >= c->worked_ms + ADMIT_PASS_MS) {
+    } else if (sharing_now_ms(s) >= c->worked_ms + ADMIT_SHARE_IDLE_RANGE_MS) {
         list_each(it, next, &c->open_ranges)
         {
             sharing_close_range(
@@ -275,7 +275,9 @@ static uint64_t sharing_refuse_ms(const struct sharing *s,
     uint64_t deadline_ms = grpc_call_deadline_ns(call) / 1000000;
     if (deadline_ms) {
         uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
-        wait_ms = left_ms * 3 / 4 < wait_ms ? left_ms * 3 / 4 : wait_ms;
+        wait_ms = left_ms * ADMIT_SHARE_WAIT_QUARTERS / 4 < wait_ms
+                      ? left_ms * ADMIT_SHARE_WAIT_QUARTERS / 4
+                      : wait_ms;
     }
     return now_ms + wait_ms + 1;
 }
@@ -433,7 +435,7 @@ static void sharing_tick(void *state)
     if (s->tick_ms >= s->sweep_ms ||
         s->limits_revision != limits_revision(s->limits) ||
         s->auth_revision != auth_revision(node_auth(s->node))) {
-        s->sweep_ms = s->tick_ms + ADMIT_IDLE_TENANT_MS;
+        s->sweep_ms = s->tick_ms + ADMIT_SHARE_SWEEP_MS;
         s->limits_revision = limits_revision(s->limits);
         s->auth_revision = auth_revision(node_auth(s->node));
         sharing_sweep(s);

@@ -3,8 +3,6 @@
 
 #include <math.h>
 
-/* A member that is less busy than this counts as idle. */
-#define SHARES_IDLE 0.25
 /* Bounds of the estimated capacity, in processors. */
 #define SHARES_CAPACITY_MIN 0.25
 #define SHARES_CAPACITY_MAX 64.0
@@ -19,8 +17,7 @@ void shares_init(struct shares *f, uint64_t now_ms)
 void shares_client_init(struct shares_client *c)
 {
     *c = (struct shares_client){.weight = 1,
-                                .range_ns = ADMIT_TURN_MS * 1000000 /
-                                            ADMIT_RESERVE_DIVISOR};
+                                .range_ns = ADMIT_SHARE_FIRST_RANGE_NS};
     list_init(&c->in_active);
 }
 
@@ -47,12 +44,12 @@ static void shares_refill(const struct shares *f, struct shares_client *c,
         return;
     }
     double ms_ns = 1e6 * fmin(f->level * c->weight, shares_cap_of(f, c));
-    double full_ns = ms_ns * ADMIT_CHECK_MS / SHARES_LANES;
+    double full_ns = ms_ns * ADMIT_SHARE_BURST_MS / SHARES_LANES;
     double left_ns = ms_ns * (double)(now_ms - c->refilled_ms);
     c->refilled_ms = now_ms;
     for (int i = 0; i < SHARES_LANES; i++) {
         struct shares_bucket *b = &c->buckets[i];
-        b->credit_ns = fmax(b->credit_ns, -ms_ns * ADMIT_PATIENCE_MS);
+        b->credit_ns = fmax(b->credit_ns, -ms_ns * ADMIT_SHARE_DEBT_MS);
     }
     for (int round = 0; round < SHARES_LANES && left_ns > 0; round++) {
         int open = 0;
@@ -76,10 +73,10 @@ static bool shares_has_credit(const struct shares *f,
                               const struct shares_client *c,
                               enum shares_lane lane)
 {
-    bool has_many_ranges =
-        lane == SHARES_RANGE && f->active_count > 1 &&
-        c->open_range_count > 1 &&
-        c->open_range_count * c->range_ns >= ADMIT_TURN_MS * 1000000;
+    bool has_many_ranges = lane == SHARES_RANGE && f->active_count > 1 &&
+                           c->open_range_count > 1 &&
+                           c->open_range_count * c->range_ns >=
+                               ADMIT_SHARE_OPEN_RANGES_MS * 1000000;
     return c->is_exempt ||
            (!has_many_ranges &&
             (!f->is_sharing || c->buckets[lane].credit_ns >= 0));
@@ -127,8 +124,8 @@ void shares_measure(const struct shares *f, struct shares_client *c,
         b->reserved_ns -= refund_ns;
         b->credit_ns += refund_ns - cost_ns;
     }
-    if (b->measured_count > ADMIT_MEAN_REQUESTS ||
-        b->measured_ns > ADMIT_PASS_MS * 1e6) {
+    if (b->measured_count > ADMIT_SHARE_MEAN_REQUESTS ||
+        b->measured_ns > ADMIT_SHARE_MEAN_MS * 1e6) {
         b->measured_count /= 2;
         b->measured_ns /= 2;
     }
@@ -266,19 +263,20 @@ static void shares_compute_level(struct shares *f)
     }
     f->capacity = fmin(fmax(usage / fmax(f->busy, 0.01), SHARES_CAPACITY_MIN),
                        SHARES_CAPACITY_MAX);
-    double total = ADMIT_TARGET_PERCENT / 100.0 * f->capacity;
+    double total = ADMIT_SHARE_TARGET_PERCENT / 100.0 * f->capacity;
     double level = shares_find_level(f, total, weights);
     list_each(it, next, &f->active)
     {
         const struct shares_client *c =
             container_of(it, struct shares_client, in_active);
-        bool is_light = !shares_is_backlogged(f, c) &&
-                        c->usage < level * c->weight / ADMIT_RESERVE_DIVISOR;
+        bool is_light =
+            !shares_is_backlogged(f, c) &&
+            c->usage < level * c->weight / ADMIT_SHARE_LIGHT_DIVISOR;
         light_requests += is_light ? c->requests : 0;
     }
-    double divisor =
-        fmin(1 + light_requests / ADMIT_LIGHT_REQUESTS, ADMIT_RESERVE_DIVISOR);
-    f->is_reserving = divisor >= 2;
+    double divisor = fmin(1 + light_requests / ADMIT_SHARE_LIGHT_REQUESTS,
+                          ADMIT_SHARE_YIELD_MAX_DIVISOR);
+    f->is_reserving = divisor >= ADMIT_SHARE_PACING_DIVISOR;
     f->level = fmax(level / divisor, total / weights);
 }
 
@@ -293,7 +291,7 @@ static void shares_update_client(struct shares *f, struct shares_client *c,
         part * ((double)c->request_count * 1000 / span_ms - c->requests);
     if (c->request_count || c->waiting_count) {
         c->active_ms = now_ms;
-    } else if (now_ms >= c->active_ms + 2 * ADMIT_STALL_MS) {
+    } else if (now_ms >= c->active_ms + ADMIT_SHARE_ACTIVE_MS) {
         list_remove(&c->in_active);
         f->active_count--;
         c->usage = c->requests = 0;
@@ -302,8 +300,8 @@ static void shares_update_client(struct shares *f, struct shares_client *c,
     /* A debt ends with the sharing. Waiting requests prolong the sharing, so a
      * debt is also dropped if the member would otherwise stay idle. */
     bool is_forgiven =
-        !f->is_sharing ||
-        (f->busy < SHARES_IDLE && !f->is_reserving && c->percent_max == 0);
+        !f->is_sharing || (f->busy < ADMIT_SHARE_IDLE_PERCENT / 100.0 &&
+                           !f->is_reserving && c->percent_max == 0);
     for (int i = 0; is_forgiven && i < SHARES_LANES; i++) {
         c->buckets[i].credit_ns = fmax(c->buckets[i].credit_ns, 0);
         c->buckets[i].reserved_ns = 0;
@@ -316,7 +314,7 @@ void shares_tick(struct shares *f, uint64_t now_ms, double busy)
         return;
     }
     double span_ms = (double)(now_ms - f->tick_ms);
-    double part = span_ms / (span_ms + ADMIT_CHECK_MS);
+    double part = span_ms / (span_ms + ADMIT_SHARE_SMOOTHING_MS);
     bool has_backlog = false;
     list_each(it, next, &f->active)
     {
@@ -330,11 +328,11 @@ void shares_tick(struct shares *f, uint64_t now_ms, double busy)
         f->is_sharing = false;
     } else {
         f->busy += part * (busy - f->busy);
-        if (f->busy >= ADMIT_SATURATED_PERCENT / 100.0 ||
+        if (f->busy >= ADMIT_SHARE_SATURATED_PERCENT / 100.0 ||
             (f->is_sharing && has_backlog)) {
             f->is_sharing = true;
             f->needed_ms = now_ms;
-        } else if (now_ms >= f->needed_ms + ADMIT_STALL_MS) {
+        } else if (now_ms >= f->needed_ms + ADMIT_SHARE_LINGER_MS) {
             f->is_sharing = false;
         }
     }

@@ -103,7 +103,7 @@ bool shares_admit_shared(struct shares *f, struct shares_client *c,
 static inline uint64_t shares_cost_ns(const struct shares_client *c,
                                       enum shares_lane lane, uint64_t bytes)
 {
-    return ADMIT_REQUEST_NS + ADMIT_BYTE_IN_NS * bytes +
+    return ADMIT_SHARE_REQUEST_NS + ADMIT_SHARE_BYTE_IN_NS * bytes +
            c->buckets[lane].mean_ns;
 }
 

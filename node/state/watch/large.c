@@ -151,7 +151,7 @@ static int watch_large_read_slice(struct watch_large *l)
 static enum memory_verdict
 watch_large_request_memory(const struct watch_large *l)
 {
-    uint64_t bytes = ADMIT_LARGE_BYTES + WATCH_PASS_BYTES_MAX;
+    uint64_t bytes = ADMIT_WATCH_LARGE_EXTRA_BYTES + WATCH_PASS_BYTES_MAX;
     if (!l->reader->fragment &&
         l->bytes > INT32_MAX - WATCH_RESPONSE_OVERHEAD) {
         return MEMORY_TOO_LARGE;

@@ -229,9 +229,9 @@ static int64_t watch_response_fit(struct watch_hub *h, struct watch_slot *slot,
      * single revision may be large. */
     int64_t batch_max = INT64_MAX;
     if (memory_pressure(h->config.budget) != PRESSURE_NONE) {
-        batch_max =
-            max_i64(memory_for_responses(h->config.budget) / ADMIT_CROWD_SLOTS,
-                    WATCH_FREE_BYTES);
+        batch_max = max_i64(memory_for_responses(h->config.budget) /
+                                ADMIT_WATCH_BATCH_DIVISOR,
+                            WATCH_FREE_BYTES);
     }
     for (uint32_t *link = begin; *link; link = &b->pairs[*link - 1].next) {
         struct watch_event *e = &b->events[b->pairs[*link - 1].event];

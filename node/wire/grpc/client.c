@@ -106,7 +106,7 @@ static bool grpc_client_has_memory(const struct grpc_client_call *c,
 {
     size_t all = c->reader.body.size + size;
     if (c->channel->budget == NULL || !c->reader.is_in_body ||
-        all <= ADMIT_LARGE_BYTES) {
+        all <= ADMIT_UNCHECKED_BYTES) {
         return true;
     }
     int64_t wanted = (int64_t)(size + (c->stream.is_ended ? all : 0));

@@ -187,8 +187,6 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
  * request grows. No other request may be in the middle of a callback. */
 void grpc_server_make_room(struct grpc_server *s,
                            const struct grpc_partial *kept);
-/* Requests up to this size may use a reserve. */
-enum { GRPC_PARTIAL_SMALL_BYTES = 64 << 10 };
 #define GRPC_PARTIAL_TEXT "grpc: too many bytes of incomplete messages"
 
 /* The part of the time since the last call in which the busiest of the server's

@@ -20,11 +20,6 @@ enum {
     /* When more response frames than this are unsent, the server stops reading
      * from the client. */
     GRPC_UNREAD_FRAMES_MAX = 10000,
-    /* Least limit for all calls together: incomplete messages, and memory for
-     * headers beyond GRPC_LONG_HEAD_BYTES. HPACK lets a client repeat a header
-     * of 4 KiB with one byte. With more memory it is that for unread responses.
-     */
-    GRPC_PARTIAL_BYTES_MIN = 128 << 20,
     GRPC_LONG_HEAD_BYTES = 4 << 10,
     /* A call is counted at a fixed size, which must include its error. */
     GRPC_ECHOED_BYTES_MAX = 128,

@@ -62,7 +62,7 @@ static bool grpc_job_continue(struct waiter *waiter)
 
 void grpc_jobs_begin_burst(struct grpc_front *f)
 {
-    f->burst_end_ms = clock_rough_ms() + ADMIT_TURN_MS;
+    f->burst_end_ms = clock_rough_ms() + ADMIT_IO_THREAD_BURST_MS;
 }
 
 void grpc_jobs_start(const struct relay_answer *a)
@@ -162,7 +162,7 @@ void grpc_jobs_on_timer(void *ctx)
     if (fair_queue_peek(&f->new_jobs)) {
         timer_start(f->jobs_timer, 0, 0);
     } else if (fair_queue_peek(&f->jobs)) {
-        timer_start(f->jobs_timer, may_grow ? 0 : ADMIT_RETRY_MS, 0);
+        timer_start(f->jobs_timer, may_grow ? 0 : ADMIT_MEMORY_RETRY_MS, 0);
     }
 }
 

@@ -244,10 +244,11 @@ static bool grpc_local_may_copy(struct grpc_local *l,
 {
     struct grpc_server *s = l->server;
     size_t bytes = h2_chunk_bytes(chunk);
-    bool is_small = bytes <= ADMIT_TINY_BYTES;
+    bool is_small = bytes <= ADMIT_JSON_FREE_RESPONSE_BYTES;
     bool is_unary = grpc_call_is_unary(l->call);
     if (grpc_local_awaits_memory(l, chunk) ||
-        (is_unary && l->delivered == 0 && l->queued > ADMIT_SMALL_BYTES &&
+        (is_unary && l->delivered == 0 &&
+         l->queued > ADMIT_HTTP_SMALL_RESPONSE_BYTES &&
          !grpc_local_find_memory(l->call))) {
         return grpc_local_wait(l);
     }
@@ -257,11 +258,12 @@ static bool grpc_local_may_copy(struct grpc_local *l,
     /* Time is limited too, because some bytes are much slower to convert. */
     uint64_t now_ms = clock_rough_ms();
     if (s->copied_bytes == 0) {
-        s->copies_end_ms = now_ms + ADMIT_PASS_MS;
+        s->copies_end_ms = now_ms + ADMIT_JSON_PASS_RESPONSE_MS;
     }
-    if (s->copied_bytes < ADMIT_LARGE_BYTES && now_ms < s->copies_end_ms &&
+    if (s->copied_bytes < ADMIT_JSON_PASS_RESPONSE_BYTES &&
+        now_ms < s->copies_end_ms &&
         (is_small || grpc_local_find_memory(l->call))) {
-        s->copied_bytes += bytes + ADMIT_TINY_BYTES;
+        s->copied_bytes += bytes + ADMIT_JSON_RESPONSE_EXTRA_BYTES;
         return true;
     }
     return grpc_local_wait(l);
@@ -338,7 +340,8 @@ void grpc_local_on_timer(void *server)
         fair_queue_is_idle(&s->waiting_locals)) {
         timer_stop(s->local_timer);
     } else if (list_empty(&s->ready_locals)) {
-        timer_start(s->local_timer, s->copied_bytes ? 0 : ADMIT_RETRY_MS, 0);
+        timer_start(s->local_timer, s->copied_bytes ? 0 : ADMIT_MEMORY_RETRY_MS,
+                    0);
     }
 }
 

@@ -11,7 +11,8 @@ static bool grpc_partial_is_in_budget(const struct grpc_server *s,
 {
     size_t limit = s->partial_bytes_max + reserve, bytes = s->partial_bytes;
     return bytes <= limit &&
-           (bytes <= limit / 2 || bytes <= s->pinned_bytes + reserve / 2 ||
+           (bytes <= limit / ADMIT_PARTIAL_FULL_DIVISOR ||
+            bytes <= s->pinned_bytes + reserve / ADMIT_PARTIAL_FULL_DIVISOR ||
             !memory_is_full(s->config.budget));
 }
 
@@ -24,7 +25,8 @@ static bool grpc_partial_allows_large(const struct grpc_server *s)
     if (!memory_is_strict(b)) {
         size_t unit = (size_t)b->unit, waiting = s->uploads.waiting_bytes;
         is_in_budget &=
-            s->partial_bytes <= 2 * unit + (waiting < unit ? waiting : unit);
+            s->partial_bytes <= ADMIT_PARTIAL_LARGE_UNITS * unit +
+                                    (waiting < unit ? waiting : unit);
     }
     return memory_allows(b, MEMORY_LARGE_REQUEST, s->partial_bytes,
                          is_in_budget);
@@ -36,7 +38,7 @@ static bool grpc_partial_allows_small(const struct grpc_server *s,
                                       size_t quarters)
 {
     size_t reserve =
-        s->partial_bytes_max / ADMIT_RESERVE_DIVISOR / 4 * quarters;
+        s->partial_bytes_max / ADMIT_PARTIAL_RESERVE_DIVISOR / 4 * quarters;
     return memory_allows(s->config.budget, MEMORY_SMALL_REQUEST,
                          (s->partial_bytes - s->pinned_bytes) / quarters,
                          grpc_partial_is_in_budget(s, reserve));
@@ -45,7 +47,7 @@ static bool grpc_partial_allows_small(const struct grpc_server *s,
 /* Evictions begin before new requests are rejected. */
 static bool grpc_partial_is_crowded(const struct grpc_server *s)
 {
-    return !grpc_partial_allows_small(s, 2);
+    return !grpc_partial_allows_small(s, ADMIT_PARTIAL_EVICT_QUARTERS);
 }
 
 bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
@@ -67,13 +69,15 @@ bool grpc_server_count_partial(struct grpc_server *s, struct grpc_partial *p,
     if (evict && grpc_partial_is_crowded(s) && !s->is_freed) {
         timer_start(s->eviction_timer, 0, 0);
     }
-    if (more > 0 && bytes > GRPC_PARTIAL_SMALL_BYTES) {
+    if (more > 0 && bytes > ADMIT_PARTIAL_SMALL_BYTES) {
         return grpc_partial_allows_large(s);
     }
     /* The last quarter is for ordinary requests, until an eviction has run. */
     return grpc_partial_is_in_budget(s, 0) ||
-           grpc_partial_allows_small(
-               s, bytes <= ADMIT_SMALL_BYTES || more <= 0 ? 4 : 3);
+           grpc_partial_allows_small(s, bytes <= ADMIT_PARTIAL_ORDINARY_BYTES ||
+                                                more <= 0
+                                            ? 4
+                                            : ADMIT_PARTIAL_OPEN_QUARTERS);
 }
 
 void grpc_server_make_room(struct grpc_server *s,
@@ -109,9 +113,10 @@ static size_t grpc_call_awaited_bytes(const struct grpc_call *c)
 {
     const struct memory_budget *budget = c->server->config.budget;
     bool is_tight =
-        budget && budget->unit && budget->unit < GRPC_PARTIAL_BYTES_MIN;
+        budget && budget->unit && budget->unit < ADMIT_PARTIAL_MIN_BYTES;
     size_t metadata = c->head_bytes ? GRPC_LONG_HEAD_BYTES : c->arena.used;
-    return (is_tight ? 4 : 1) * GRPC_IDLE_CALL_BYTES + 6 * metadata;
+    return (is_tight ? ADMIT_PARTIAL_TIGHT_FACTOR : 1) * GRPC_IDLE_CALL_BYTES +
+           ADMIT_PARTIAL_METADATA_FACTOR * metadata;
 }
 
 uint64_t grpc_call_owner(const struct grpc_call *c)
@@ -127,7 +132,8 @@ static bool grpc_call_count_buffered(struct grpc_call *c, size_t bytes)
     struct memory_budget *budget = c->server->config.budget;
     const struct account_request r = {.owner = grpc_call_owner(c),
                                       .kind = MEMORY_WAITING,
-                                      .is_small = bytes <= ADMIT_SMALL_BYTES};
+                                      .is_small =
+                                          bytes <= ADMIT_SMALL_REQUEST_BYTES};
     bool grows = bytes > c->buffered.bytes;
     account_hold(budget, &c->buffered, r.owner, r.kind, bytes);
     return !grows || account_allows(budget, &r);

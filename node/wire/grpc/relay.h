@@ -219,7 +219,7 @@ void grpc_front_release(struct grpc_front *f);
 /* A chunk counts as so many unread bytes until the front has it. */
 static inline int64_t grpc_relayed_bytes(const struct h2_chunk *k)
 {
-    return k->size >= ADMIT_SMALL_BYTES ? k->size : 0;
+    return k->size >= ADMIT_RELAY_COUNTED_BYTES ? k->size : 0;
 }
 
 #endif

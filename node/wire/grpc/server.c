@@ -23,7 +23,7 @@ static struct h2_stream *grpc_server_on_begin(void *ctx, int32_t id)
                       "too many calls are open");
         return NULL;
     }
-    loop_count_request(s->loop, ADMIT_CALL_BYTES);
+    loop_count_request(s->loop, ADMIT_INPUT_CALL_BYTES);
     return &grpc_call_new(gc)->stream;
 }
 
@@ -55,7 +55,7 @@ static void grpc_server_on_output(void *ctx)
     conn_want_flush(gc->conn);
     /* Behind a full socket there is no flush, which would count the frames. */
     if (conn_backlog(gc->conn)) {
-        h2_conn_count_frames(gc->h2, ADMIT_CALL_BYTES);
+        h2_conn_count_frames(gc->h2, ADMIT_UNSENT_FRAME_BYTES);
     }
     grpc_slow_readers_watch(gc->server);
 }
@@ -152,7 +152,7 @@ static bool grpc_server_on_flush(void *ctx, struct buf *out)
         grpc_peer_change_client(gc);
     }
     bool more = h2_conn_send(gc->h2, out, conn_flush_bytes(gc->conn));
-    h2_conn_count_frames(gc->h2, ADMIT_CALL_BYTES);
+    h2_conn_count_frames(gc->h2, ADMIT_UNSENT_FRAME_BYTES);
     if (gc->is_paused &&
         h2_conn_frame_count(gc->h2) < GRPC_UNREAD_FRAMES_MAX / 2) {
         gc->is_paused = false;
@@ -253,8 +253,8 @@ struct grpc_server *grpc_server_new(struct loop *l,
     struct grpc_server *s = mem_zalloc(sizeof *s);
     s->loop = l;
     s->config = *config;
-    s->partial_bytes_max = GRPC_PARTIAL_BYTES_MIN;
-    if (config->budget && config->budget->unit > GRPC_PARTIAL_BYTES_MIN) {
+    s->partial_bytes_max = ADMIT_PARTIAL_MIN_BYTES;
+    if (config->budget && config->budget->unit > ADMIT_PARTIAL_MIN_BYTES) {
         s->partial_bytes_max = (size_t)config->budget->unit;
     }
     list_init(&s->conns);

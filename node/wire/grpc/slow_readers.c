@@ -11,14 +11,15 @@ void grpc_slow_readers_watch(struct grpc_server *s)
 {
     if (!s->is_checking && s->config.budget) {
         s->is_checking = true;
-        timer_start(s->slow_reader_timer, ADMIT_CHECK_MS, ADMIT_CHECK_MS);
+        timer_start(s->slow_reader_timer, ADMIT_READER_CHECK_MS,
+                    ADMIT_READER_CHECK_MS);
     }
 }
 
 static void grpc_slow_readers_pause(struct grpc_conn *gc)
 {
     /* A call that has ended keeps its memory until its last frame is sent. */
-    h2_conn_count_frames(gc->h2, ADMIT_CALL_BYTES);
+    h2_conn_count_frames(gc->h2, ADMIT_UNSENT_FRAME_BYTES);
     if (h2_conn_frame_count(gc->h2) > GRPC_UNREAD_FRAMES_MAX ||
         memory_pressure(gc->server->config.budget) != PRESSURE_NONE) {
         gc->is_paused = true;

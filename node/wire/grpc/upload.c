@@ -6,26 +6,17 @@
 #include "base/admission/memory.h"
 #include "grpc/internal.h"
 
-enum {
-    WINDOW_BYTES_MIN = 64 << 10, /* about HTTP/2's default */
-    /* This many initial windows fit into an eighth of the memory. */
-    WINDOWS = 256,
-    /* A slow client keeps others waiting for no longer than this. What it has
-       sent still lowers the free memory. */
-    ARRIVAL_MS = 2000,
-    /* The same for a complete request, which may be waiting for a lock. */
-    RESERVATION_MS = 10000,
-};
-
 uint32_t grpc_upload_window(const struct grpc_server *s)
 {
     const struct memory_budget *budget = s->config.budget;
     if (budget == NULL || budget->measure == NULL ||
-        budget->unit / WINDOWS > H2_STREAM_WINDOW_BYTES) {
+        budget->unit / ADMIT_UPLOAD_WINDOWS > H2_STREAM_WINDOW_BYTES) {
         return H2_STREAM_WINDOW_BYTES;
     }
-    uint32_t bytes = (uint32_t)(budget->unit / WINDOWS);
-    return bytes > WINDOW_BYTES_MIN ? bytes : WINDOW_BYTES_MIN;
+    uint32_t bytes = (uint32_t)(budget->unit / ADMIT_UPLOAD_WINDOWS);
+    return bytes > ADMIT_UPLOAD_WINDOW_MIN_BYTES
+               ? bytes
+               : ADMIT_UPLOAD_WINDOW_MIN_BYTES;
 }
 
 void grpc_upload_forget(struct grpc_call *c)
@@ -65,7 +56,8 @@ void grpc_upload_on_timer(void *server)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
         if (loop_now_ms(s->loop) - c->upload_ms >=
-            (c->has_message ? RESERVATION_MS : ARRIVAL_MS)) {
+            (c->has_message ? ADMIT_UPLOAD_RESERVATION_MS
+                            : ADMIT_UPLOAD_ARRIVAL_MS)) {
             grpc_upload_forget(c);
         } else {
             c->conn->upload_round = all->round;
@@ -76,15 +68,17 @@ void grpc_upload_on_timer(void *server)
     {
         struct grpc_call *c = container_of(it, struct grpc_call, upload_link);
         bool is_first = c->conn->upload_round != all->round;
-        if (budget->uploads < limit + (is_first ? budget->unit / 4 : 0)) {
+        if (budget->uploads <
+            limit +
+                (is_first ? budget->unit / ADMIT_UPLOAD_RESERVE_DIVISOR : 0)) {
             c->conn->upload_round = all->round;
             grpc_upload_admit(c);
         }
     }
     if (!list_empty(&all->waiting)) {
-        timer_start(all->timer, ADMIT_RETRY_MS, 0);
+        timer_start(all->timer, ADMIT_MEMORY_RETRY_MS, 0);
     } else if (!list_empty(&all->reserved)) {
-        timer_start(all->timer, ADMIT_CHECK_MS, 0);
+        timer_start(all->timer, ADMIT_UPLOAD_CHECK_MS, 0);
     }
 }
 

@@ -192,8 +192,8 @@ uint32_t h2_conn_sent_count(const struct h2_conn *c);
 size_t h2_conn_unread(const struct h2_conn *c);
 /* Counts so many bytes as unread for each frame that is queued now. */
 void h2_conn_count_frames(struct h2_conn *c, size_t bytes);
-/* Call every ADMIT_CHECK_MS while there is no room for responses. True: the
- * connection should be closed, see slow_reader_must_close(). */
+/* Call every ADMIT_READER_CHECK_MS while there is no room for responses. True:
+ * the connection should be closed, see slow_reader_must_close(). */
 bool h2_conn_is_stalled(struct h2_conn *c);
 /* Calls `visit` for each stream, which may end or reset the stream, but not
  * free it. */

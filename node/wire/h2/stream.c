@@ -58,7 +58,7 @@ static void h2_stream_count_unread(const struct h2_stream *st,
 {
     struct output_usage *own = &st->conn->own_output;
     h2_chunk_count(c, own);
-    if (own->bytes >= own->reported + ADMIT_SMALL_BYTES) {
+    if (own->bytes >= own->reported + ADMIT_OUTPUT_REPORT_BYTES) {
         output_usage_report(st->conn->budget, own);
     }
 }

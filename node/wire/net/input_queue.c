@@ -26,7 +26,7 @@ void net_input_deliver(struct conn *c, struct slice data, uint64_t began_ms)
     c->handler->on_data(c->ctx, data);
     uint64_t took_ms = clock_rough_ms() - began_ms;
     l->read_ms += took_ms;
-    c->was_slow = took_ms > ADMIT_TURN_MS;
+    c->was_slow = took_ms > ADMIT_INPUT_COSTLY_MS;
     c->last_read_bytes = l->read_bytes - bytes_before;
 }
 
@@ -47,8 +47,8 @@ void conn_set_client(struct conn *c, uint64_t client)
 
 static bool net_input_may_read(const struct loop *l)
 {
-    return !l->holds_requests && l->read_bytes < NET_READ_PASS_BYTES_MAX &&
-           l->read_ms < ADMIT_PASS_MS;
+    return !l->holds_requests && l->read_bytes < ADMIT_INPUT_PASS_BYTES &&
+           l->read_ms < ADMIT_INPUT_PASS_MS;
 }
 
 bool loop_has_room(const struct loop *l)
@@ -61,8 +61,8 @@ static enum net_input_kind net_input_kind_of(const struct conn *c)
     if (c->was_slow || c->last_read_bytes > NET_READ_BYTES) {
         return INPUT_COSTLY;
     }
-    return net_conn_received_bytes(c) <= ADMIT_SMALL_BYTES ? INPUT_SHORT
-                                                           : INPUT_LONG;
+    return net_conn_received_bytes(c) <= ADMIT_INPUT_SHORT_BYTES ? INPUT_SHORT
+                                                                 : INPUT_LONG;
 }
 
 bool net_input_join(struct conn *c)
@@ -99,6 +99,6 @@ void net_input_serve(struct loop *l)
         l->read_ms = spent_ms + took_ms;
         fair_queue_charge(&l->input,
                           l->read_bytes - bytes_before +
-                              took_ms * ADMIT_TURN_WORK / ADMIT_TURN_MS);
+                              took_ms * ADMIT_TURN_WORK / ADMIT_INPUT_TURN_MS);
     }
 }

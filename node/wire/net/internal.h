@@ -17,8 +17,6 @@ enum {
     /* The same applies after a pass has read so much, since thousands of
      * connections with full sockets would make it take seconds. */
     NET_READ_PASS_BYTES = 4 << 20,
-    /* Beyond this, such connections wait in line for the next pass. */
-    NET_READ_PASS_BYTES_MAX = 32 << 20,
     NET_QUEUE_SAMPLES_MAX = 64,
     NET_OUT_BYTES_MAX = 256 << 20, /* limit for one on_flush */
     NET_LINGER_MS = 1000,

@@ -60,7 +60,7 @@ static void net_join_count_unread(struct side *s)
     if (!must_check) {
         timer_stop(s->timer);
     } else if (!s->is_checking) {
-        timer_start(s->timer, ADMIT_CHECK_MS, ADMIT_CHECK_MS);
+        timer_start(s->timer, ADMIT_READER_CHECK_MS, ADMIT_READER_CHECK_MS);
     }
     s->is_checking = must_check;
 }

@@ -193,7 +193,7 @@ static void short_of_memory_streams_with_unread_responses_are_held(void **state)
         struct grpc_call c;
         call_init(&c, paths[i]);
         assert_true(api_intercept(fake.api, &c));
-        c.queued = 2 * ADMIT_TINY_BYTES;
+        c.queued = ADMIT_WATCH_UNREAD_BYTES + ADMIT_KEEPALIVE_UNREAD_BYTES;
         for (int is_short = 0; is_short < 2; is_short++) {
             budget.bytes[MEMORY_OUTPUT] = budget.unit + is_short;
             call_pb(&c, requests[i]);
@@ -434,7 +434,7 @@ static void a_view_of_many_ranges_examines_few_keys(void **state)
 
 static bool spend_a_pass(struct waiter *w)
 {
-    api_pass_spend(fake.api, ADMIT_PASS_WORK);
+    api_pass_spend(fake.api, ADMIT_PASS_READ_WORK);
     return true;
 }
 
@@ -612,7 +612,8 @@ static void check_small_stream(const Pb__RangeRequest *q)
     assert_false(calls[CALLS - 1].finished);
     assert_true(c.finished);
     assert_int_equal(c.code, GRPC_OK);
-    assert_in_range(c.sent.size, ADMIT_SMALL_BYTES * 3 / 4, ADMIT_SMALL_BYTES);
+    assert_in_range(c.sent.size, ADMIT_SMALL_RESPONSE_BYTES * 3 / 4,
+                    ADMIT_SMALL_RESPONSE_BYTES);
     call_end(&c);
 }
 
@@ -651,7 +652,7 @@ static void check_large_stream(const Pb__RangeRequest *q, int key_count,
     use_up_the_allowance();
     run_range_stream(&c, q);
     assert_false(c.finished);
-    assert_in_range(c.sent.size, early_bytes_min, ADMIT_SMALL_BYTES);
+    assert_in_range(c.sent.size, early_bytes_min, ADMIT_SMALL_RESPONSE_BYTES);
     /* No connection could be closed to free what a waiting stream holds. */
     assert_int_equal(budget.bytes[MEMORY_READS] + budget.bytes[MEMORY_OUTPUT],
                      budget.unit + 1);
@@ -670,7 +671,7 @@ static void a_large_stream_sends_its_beginning_and_then_waits(void **state)
     enum { KEYS = APPLY_STEP_KEYS - 1 };
     Pb__RangeRequest q = small_keys();
     put_small_keys("s/", KEYS);
-    check_large_stream(&q, KEYS, ADMIT_SMALL_BYTES / 2);
+    check_large_stream(&q, KEYS, ADMIT_SMALL_RESPONSE_BYTES / 2);
     q.limit = -1;
     check_large_stream(&q, KEYS, 0);
     q.limit = 0;
@@ -806,7 +807,7 @@ static void check_expired_sort(const char *path, int64_t used)
     budget.bytes[MEMORY_OUTPUT] = 0;
     send_from(&c, "a", path, &q);
     api_run_scheduler(fake.api);
-    tick(ADMIT_PATIENCE_MS);
+    tick(ADMIT_VIEW_MS);
     api_run_scheduler(fake.api);
     assert_false(c.finished);
     budget.views_expire = true;
@@ -833,7 +834,7 @@ static void a_view_expires_while_its_read_is_queued(void **state)
     struct fair_queue *reads = &fake.api->scheduler->queues[QUEUE_SLICE];
     struct waiter *sorted = fair_queue_take(reads, 0);
     fair_queue_add(reads, sorted->owner, sorted, 0);
-    tick(ADMIT_PATIENCE_MS);
+    tick(ADMIT_VIEW_MS);
     budget.unit = 1 << 30;
     budget.views_expire = true;
     api_run_scheduler(fake.api);
@@ -864,7 +865,7 @@ static void the_loop_repeats_a_large_read_whose_view_expires(void **state)
     c.thread = 1;
     c.discards = true;
     call_pb(&c, &q);
-    while (budget.bytes[MEMORY_READS] <= ADMIT_LARGE_BYTES) {
+    while (budget.bytes[MEMORY_READS] <= ADMIT_ALLOWANCE_WHOLE_BYTES) {
         assert_false(c.work(&c, c.work_ctx));
     }
     c.must_yield = GRPC_MAY_RETURN;
@@ -919,7 +920,7 @@ static void short_of_memory_an_observer_has_to_read_first(void **state)
     confirm_reads(0);
     api_run_scheduler(fake.api);
     assert_int_equal(c.count, 1);
-    c.queued = 2 * ADMIT_TINY_BYTES;
+    c.queued = 2 * ADMIT_WATCH_UNREAD_BYTES;
     budget.bytes[MEMORY_OUTPUT] = budget.unit + 1;
     put_leader();
     put_leader();
@@ -957,8 +958,8 @@ static void txns_with_many_operations_are_decoded_in_turns(void **state)
     for (int i = 0; i < CALLS / 5; i++) {
         send_from(&calls[i], "a", "/etcdserverpb.KV/Txn", &outer);
     }
-    assert_in_range(fake.api->passes->spent, ADMIT_PASS_WORK / 2,
-                    ADMIT_PASS_WORK / 2 * 3);
+    assert_in_range(fake.api->passes->spent, ADMIT_PASS_READ_WORK / 2,
+                    ADMIT_PASS_READ_WORK / 2 * 3);
     loop_free(fake.api->config.loop);
     fake.api->config.loop = NULL;
     api_run_scheduler(fake.api);
@@ -1030,7 +1031,7 @@ static void lookups_at_a_frozen_leader_leave_slots_for_renewals(void **state)
         call_pb(&calls[i], &q);
     }
     api_tick(fake.api, fake.api->tick_ms + 1000);
-    assert_int_equal(lookups.count, ADMIT_FORWARD_SLOTS / 4);
+    assert_int_equal(lookups.count, ADMIT_LEASE_LOOKUP_SLOTS);
     for (int i = 0; i < lookups.count; i++) {
         lookups.done(lookups.ctx[i], ERR_TIMEOUT, slice_str(""));
     }

@@ -103,8 +103,8 @@ static void only_a_few_long_jobs_of_an_owner_are_open(void **state)
         fair_queue_run_slice(&queue, false, 0);
     }
     assert_int_equal(items[ITEMS - 1].slices_left, 0);
-    assert_in_range(items[ADMIT_TURN_SLICES - 1].slices_left, 1, 99);
-    assert_int_equal(items[ADMIT_TURN_SLICES].slices_left, 100);
+    assert_in_range(items[ADMIT_ALTERNATING_READS - 1].slices_left, 1, 99);
+    assert_int_equal(items[ADMIT_ALTERNATING_READS].slices_left, 100);
 }
 
 static void an_exclusive_job_finishes_first(void **state)

@@ -35,16 +35,16 @@ static void limits(void **state)
 static void reports(void **state)
 {
     struct memory_budget budget = {.unit = MAX};
-    struct output_usage c = {.bytes = ADMIT_SMALL_BYTES - 1};
+    struct output_usage c = {.bytes = ADMIT_OUTPUT_REPORT_BYTES - 1};
     output_usage_report(&budget, &c);
     assert_int_equal(budget.bytes[MEMORY_OUTPUT] + budget.holders, 0);
     c.bytes++;
     output_usage_report(&budget, &c);
-    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_OUTPUT_REPORT_BYTES);
     assert_int_equal(budget.holders, 1);
     c.bytes = 1;
     output_usage_report(&budget, &c);
-    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_SMALL_BYTES);
+    assert_int_equal(budget.bytes[MEMORY_OUTPUT], ADMIT_OUTPUT_REPORT_BYTES);
     c.bytes = 0;
     output_usage_report(&budget, &c);
     assert_int_equal(budget.bytes[MEMORY_OUTPUT] + budget.holders, 0);
@@ -59,8 +59,9 @@ static void stalled(void **state)
     output_usage_report(&budget, &large);
     output_usage_report(&budget, &small);
     output_usage_report(&budget, &reading);
-    for (uint64_t i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS + 1; i++) {
-        bool is_last = i == ADMIT_STALL_MS / ADMIT_CHECK_MS + 1;
+    for (uint64_t i = 1; i <= ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS + 1;
+         i++) {
+        bool is_last = i == ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS + 1;
         memory_note_wait(&budget);
         assert_int_equal(slow_reader_must_close(&budget, &large, 7), is_last);
         assert_false(slow_reader_must_close(&budget, &small, 7));
@@ -76,10 +77,10 @@ static void shared_events_do_not_hide_a_stalled_connection(void **state)
     output_usage_report(&budget, &own[0]);
     output_usage_report(&budget, &own[1]);
     output_usage_report(&budget, &waiting);
-    for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
+    for (int i = 1; i <= ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS; i++) {
         memory_note_wait(&budget);
         assert_int_equal(slow_reader_must_close(&budget, &own[0], 0),
-                         i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
+                         i == ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS);
     }
 }
 
@@ -92,10 +93,10 @@ static void held_back_output_does_not_hide_a_stalled_connection(void **state)
     waiting.is_held_back = true;
     output_usage_report(&budget, &waiting);
     assert_int_equal(memory_unread(&budget), 3 * MAX);
-    for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
+    for (int i = 1; i <= ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS; i++) {
         memory_note_wait(&budget);
         assert_int_equal(slow_reader_must_close(&budget, &stalled, 0),
-                         i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
+                         i == ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS);
     }
     waiting.bytes = 0;
     output_usage_report(&budget, &waiting);
@@ -122,17 +123,17 @@ static int checks_until_closed(uint64_t bytes_per_check, bool do_others_wait)
 
 static void a_slow_reader_is_closed_only_while_others_wait(void **state)
 {
-    enum { IN_A_MINUTE = 2 * MAX / (60000 / ADMIT_CHECK_MS) };
+    enum { IN_A_MINUTE = 2 * MAX / (60000 / ADMIT_READER_CHECK_MS) };
     assert_int_equal(checks_until_closed(0, false), 0);
     assert_int_equal(checks_until_closed(1, false), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE + 1, true), 0);
     assert_int_equal(checks_until_closed(IN_A_MINUTE - 1, true),
-                     ADMIT_PATIENCE_MS / ADMIT_CHECK_MS);
+                     ADMIT_READER_SLOW_MS / ADMIT_READER_CHECK_MS);
 }
 
 static void hard_pressure_closes_even_a_client_that_reads(void **state)
 {
-    enum { CHECKS = ADMIT_STALL_MS / ADMIT_CHECK_MS };
+    enum { CHECKS = ADMIT_READER_HARD_MS / ADMIT_READER_CHECK_MS };
     struct memory_budget budget = {.unit = MAX};
     struct output_usage c = {.bytes = 2 * MAX}, idle = {.bytes = MAX};
     memory_count(&budget, MEMORY_CALLS, 4 * MAX);

@@ -296,8 +296,8 @@ static void statuses_after_the_last_read_count_as_unread(void **state)
         WAIT_FOR(f, f->handled == handled);
     }
     assert_true((size_t)server_budget->bytes[MEMORY_OUTPUT] +
-                    ADMIT_SMALL_BYTES >=
-                unsent_frames(f) * ADMIT_CALL_BYTES);
+                    ADMIT_OUTPUT_REPORT_BYTES >=
+                unsent_frames(f) * ADMIT_UNSENT_FRAME_BYTES);
     conn_close(f->conn, false);
     run(f);
     for (int i = 0; i < sent; i++) {

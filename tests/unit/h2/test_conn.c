@@ -348,14 +348,15 @@ static void a_part_of_a_chunk_counts_as_reading(void **state)
     ask(&c, 1, false);
     pump(&c, &s, 1 << 20);
     answer(last(&s), 1 << 20, NULL, false);
-    for (int i = 0; i < 2 * ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
+    for (int i = 0; i < 2 * ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS;
+         i++) {
         h2_conn_send(s.s, &s.wire, 1000);
         assert_false(h2_conn_is_stalled(s.s));
     }
-    for (int i = 1; i <= ADMIT_STALL_MS / ADMIT_CHECK_MS; i++) {
+    for (int i = 1; i <= ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS; i++) {
         memory_note_wait(&budget);
         assert_int_equal(h2_conn_is_stalled(s.s),
-                         i == ADMIT_STALL_MS / ADMIT_CHECK_MS);
+                         i == ADMIT_READER_STALL_MS / ADMIT_READER_CHECK_MS);
     }
     end_close(&c);
     end_close(&s);

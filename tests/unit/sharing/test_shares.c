@@ -106,7 +106,7 @@ static void serve_one_ms(void)
             c->served_count++;
             c->latency_ms += w.now_ms - call->began_ms;
             shares_measure(&w.fair, &c->fair, SHARES_READ, 1,
-                           c->cost_ns - ADMIT_REQUEST_NS, 0);
+                           c->cost_ns - ADMIT_SHARE_REQUEST_NS, 0);
         }
     }
 }
