@@ -178,8 +178,11 @@ WRITES, CORES, MEDIAN, TAIL, OLDEST, MEMORY = range(6)
 SERVERS = ("cofre", "etcd")
 
 
-def sustained(run: Run, server: str) -> list[int]:
-    """The rates at which 95% of the writes were made in time, and no event was a second old."""
+def kept_up_rates(run: Run, server: str) -> list[int]:
+    """The rates at which 95% of the writes were made in time, and no event was a second old.
+
+    The runs last seconds, so a server may be unable to keep such a rate up for longer.
+    """
     rates = [int(match[1]) for line in run.lines if (match := re.match(rf"{server} at (\d+)/s:", line))]
     # At low rates, the number of random arrivals varies by more than that.
     return [
@@ -194,7 +197,9 @@ def production(run: Run) -> list[Row]:
     def cell(rate: int, position: int) -> str:
         if rate == 0 and position not in (CORES, MEMORY):
             return ""
-        return " / ".join(run.one(f"{s} at {rate}/s:", position) if rate in sustained(run, s) else "–" for s in SERVERS)
+        return " / ".join(
+            run.one(f"{s} at {rate}/s:", position) if rate in kept_up_rates(run, s) else "–" for s in SERVERS
+        )
 
     def baseline(start: str) -> Row:
         return [run.one(start, at) if run.has(start) else "" for at in (MEDIAN, CORES)]
@@ -202,12 +207,12 @@ def production(run: Run) -> list[Row]:
     head = ["Writes/s", "p50, ms", "p99, ms", "Oldest event, ms", "CPU, cores", "Memory, MiB", "Baseline p50", "Baseline CPU"]
     return [head] + [
         [f"{rate:,}", *(cell(rate, at) for at in (MEDIAN, TAIL, OLDEST, CORES, MEMORY)), *baseline(f"baseline at {rate}/s:")]
-        for rate in sorted({rate for server in SERVERS for rate in sustained(run, server)})
+        for rate in sorted({rate for server in SERVERS for rate in kept_up_rates(run, server)})
     ]
 
 
 def curve(run: Run, server: str) -> list[chart.Point]:
-    starts = {rate: f"{server} at {rate}/s:" for rate in sustained(run, server) if rate}
+    starts = {rate: f"{server} at {rate}/s:" for rate in kept_up_rates(run, server) if rate}
     return [(rate, run.number(start, MEDIAN), run.number(start, TAIL)) for rate, start in starts.items()]
 
 
@@ -263,8 +268,14 @@ def timeline(run: Run) -> list[Row]:
 
 
 def tenants(run: Run) -> list[Row]:
+    def row(server: str, text: str, label: str) -> Row:
+        median, tail, memory = (run.one(f"{server} {label}", at) for at in (1, 2, 5))
+        # This p99 depends so much on the disk that the figure of one run would mislead.
+        is_erratic = (server, label) == ("cofre", "alone")
+        return [f"{server}, {text}", median, "[varies widely](#method)" if is_erratic else tail, memory]
+
     return [["Server", "p50, ms", "p99, ms", "Memory, MiB"]] + [
-        [f"{server}, {text}", *(run.one(f"{server} {label}", at) for at in (1, 2, 5))]
+        row(server, text, label)
         for server in ("cofre", "etcd")
         for text, label in [("without the greedy tenant", "alone"), ("with it", "beside greedy")]
     ]
@@ -280,7 +291,6 @@ def headline(run: Run) -> list[Row]:
         row("Memory", MEMORY, "MiB"),
         row("Write latency, median", MEDIAN, "ms"),
         row("Write latency, 99th percentile", TAIL, "ms"),
-        ["Highest sustained rate", *(f"{max(sustained(run, server)):,} writes/s" for server in SERVERS)],
     ]
 
 
@@ -291,7 +301,7 @@ TABLES: dict[str, Callable[[Run], list[Row]]] = {
 
 def render(run: Run, name: str) -> str:
     if name == "machine":
-        return f"Measured on {run.rest('cofre bench on ')}.\n"
+        return f"The last full run was on {run.rest('cofre bench on ')}.\n"
     head, *rows = TABLES[name](run)
     lines = ["| " + " | ".join(cells) + " |\n" for cells in (head, *rows)]
     return "".join([lines[0], "|---" * len(head) + "|\n", *lines[1:]])
