@@ -89,6 +89,7 @@ commands() {
     sed -n '/^## Migrate from Bitnami/,/^## /s/^    //p' "$ROOT/docs/guides/kubernetes.md" |
         sed "s,^kubectl,kubectl -n $NS,; s,(kubectl,(kubectl -n $NS,
             s,^helm uninstall.*,kubectl -n $NS delete sts/etcd svc/etcd-headless secret/etcd --wait --cascade=foreground,
+            s, --set image.registry=[^ ]*,,
             s,^helm,$HELM -n $NS,; s,helm/cofre,$ROOT/helm/cofre,
             s,fullnameOverride,image.repository=${IMAGE%:*}\\,image.tag=${IMAGE##*:}\\,image.pullPolicy=Never\\,persistence.size=64Mi\\,fullnameOverride,"
 }
