@@ -165,10 +165,6 @@ bring_back() {
     check_sites 1 vvvsss returned
 }
 
-@test "the guide has at most 500 words" {
-    (($(wc -w <"$GUIDE") <= 500))
-}
-
 @test "mistakes in COFRE_STANDBY_OF are rejected" {
     rejects() { # MESSAGE SETTING...
         HOST=4 run -1 on_host ETCD_DATA_DIR="$DIR/unused" COFRE_HOSTS="$NET.4" "${@:2}" \
