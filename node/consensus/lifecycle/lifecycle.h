@@ -1,8 +1,8 @@
 /*
  * The life of a data directory, and the next step of a process that starts on
- * it. Pure: server/start/start.c executes the steps, server/start/state.c keeps
- * the state in one file that is replaced atomically. node/server/README.md has
- * the diagram of the phases.
+ * it. Pure: server/start/start.c executes the steps, server/member/state.c
+ * keeps the state in one file that is replaced atomically.
+ * node/server/README.md has the diagram of the phases.
  *
  * Each step that cannot be repeated is preceded by a change of the phase, so
  * that a start after a crash continues where the previous one has ended.
