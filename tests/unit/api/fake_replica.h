@@ -21,7 +21,7 @@ bool replica_has_leader(struct replica *r)
 }
 uint32_t replica_sync_ms(const struct replica *r)
 {
-    return 0;
+    return fake.sync_ms;
 }
 
 uint64_t replica_leaderless_ms(struct replica *r)

@@ -59,6 +59,7 @@ static struct {
     struct raft_status status;
     bool has_leader;
     uint64_t leaderless_ms;
+    uint32_t sync_ms;
     uint64_t next_id;
     uint64_t index;
     uint64_t now_ms;

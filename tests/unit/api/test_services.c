@@ -89,6 +89,48 @@ static void health_list(void **state)
     call_end(&c);
 }
 
+static void change_auth(const char *path, const void *request)
+{
+    struct grpc_call c;
+    call_init(&c, path);
+    call_pb(&c, request);
+    commit_all();
+    expect(&c, GRPC_OK, "");
+    call_end(&c);
+}
+
+/* The leader may hold the token's entry back until this member has synced the
+ * previous ones. */
+static void a_slow_member_waits_longer_for_the_entry_of_a_token(void **state)
+{
+    static const struct {
+        uint32_t sync_ms, wait_ms;
+    } rows[] = {{0, 1000}, {800, 2600}, {2000, 3500}, {3501, 1000}};
+    Pb__AuthUserAddRequest user = PB__AUTH_USER_ADD_REQUEST__INIT;
+    Pb__AuthUserGrantRoleRequest grant = PB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Pb__AuthEnableRequest enable = PB__AUTH_ENABLE_REQUEST__INIT;
+    char root[] = "root";
+    fake.api->config.bcrypt_cost = 4;
+    user.name = user.password = grant.user = grant.role = root;
+    change_auth("/etcdserverpb.Auth/UserAdd", &user);
+    change_auth("/etcdserverpb.Auth/UserGrantRole", &grant);
+    change_auth("/etcdserverpb.Auth/AuthEnable", &enable);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct grpc_call c;
+        fake.sync_ms = rows[i].sync_ms;
+        tick(0);
+        call_init(&c, "/etcdserverpb.KV/Range");
+        c.metadata[0] = "token";
+        c.metadata[1] = "abcdefghijklmnop.100";
+        assert_true(api_intercept(fake.api, &c) && c.is_held);
+        tick(rows[i].wait_ms - 1);
+        assert_false(c.finished);
+        tick(1);
+        expect(&c, GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token");
+        call_end(&c);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_new, world_free)
@@ -97,6 +139,7 @@ int main(void)
         TEST(a_learner_without_a_leader),
         TEST(leaderless_streams_end),
         TEST(health_list),
+        TEST(a_slow_member_waits_longer_for_the_entry_of_a_token),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

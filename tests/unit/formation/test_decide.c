@@ -256,6 +256,36 @@ static void bootstrap_member_adopts_the_first_list(void **state)
     end(&s);
 }
 
+/* After a takeover, the new main site has no standbys yet, and contacts the
+ * hosts of the old one. That is no invitation to join as a voter. */
+static void emptied_host_of_the_old_site_waits(void **state)
+{
+    struct situation s;
+    struct formation_decision d;
+    struct formation_report sent = {.state = FORMATION_MEMBER,
+                                    .process = 14,
+                                    .volume = 14,
+                                    .member_id = 14,
+                                    .members.cluster_id = 9,
+                                    .has_leader = true,
+                                    .has_other_site = true};
+    struct formation_report caller;
+    struct buf json = BUF_INIT(SIZE_MAX);
+    put(&sent.members, 14, "x", "http://x:1", true);
+    formation_report_encode(&sent, &json);
+    assert_int_equal(formation_report_decode(buf_slice(&json), &caller), 0);
+    begin(&s);
+    s.f.caller = &caller;
+    formation_decide(&s.f, s.reports, 1, &d);
+    assert_int_equal(d.action, FORMATION_WAIT);
+    assert_non_null(strstr(buf_text(&d.why), "voters are at another site"));
+    buf_release(&d.why);
+    buf_release(&json);
+    formation_report_release(&caller);
+    members_release(&sent.members);
+    end(&s);
+}
+
 static enum formation_action decide(struct situation *s, uint64_t now_ms,
                                     const char *part_of_why)
 {
@@ -449,6 +479,7 @@ int main(void)
         cmocka_unit_test(without_data),
         cmocka_unit_test(bootstrap_members),
         cmocka_unit_test(bootstrap_member_adopts_the_first_list),
+        cmocka_unit_test(emptied_host_of_the_old_site_waits),
         cmocka_unit_test(newest_backup_restores),
         cmocka_unit_test(restore_needs_all_reports),
         cmocka_unit_test(first_host_restores_with_older_versions),

@@ -87,6 +87,19 @@ static void left_behind_serves_only_by_force(void **state)
     assert_int_equal(lifecycle_decide(&s, &f), LIFECYCLE_RESUME);
 }
 
+/* The member is removed while its host waits to be replaced, so the host joins
+ * as a new member. lifecycle_enter() asserts that a transition exists. */
+static void host_of_a_removed_member_can_be_added(void **state)
+{
+    static const enum lifecycle_phase phases[] = {
+        LIFECYCLE_OUTDATED, LIFECYCLE_REQUESTED, LIFECYCLE_FORCING};
+    for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
+        struct lifecycle s = {.phase = phases[i]};
+        lifecycle_enter(&s, LIFECYCLE_ADDED);
+        assert_int_equal(s.phase, LIFECYCLE_ADDED);
+    }
+}
+
 /* Data directories contain this text, so it must be read in every version. */
 static const char stored[] =
     "{\"format\":1,\"phase\":\"added\",\"history\":\"ac84 10f5 67\","
@@ -136,6 +149,7 @@ int main(void)
         cmocka_unit_test(steps_have_their_preconditions),
         cmocka_unit_test(short_log_is_damage),
         cmocka_unit_test(left_behind_serves_only_by_force),
+        cmocka_unit_test(host_of_a_removed_member_can_be_added),
         cmocka_unit_test(file_of_format_1),
         cmocka_unit_test(other_files_are_refused),
     };

@@ -104,6 +104,20 @@ static void refused_behind_a_gap(void **state)
     cluster_free(c);
 }
 
+/* A member without a store repeats its offer every second, which is less than a
+ * slow witness may need to vote. */
+static void entries_behind_a_gap_end_no_election(void **state)
+{
+    struct cluster *c = one_behind();
+    raft_compact(c->nodes[2].raft, 4);
+    cluster_elect(c, 3);
+    enum raft_role role = cluster_status(c, 3).role;
+    assert_int_not_equal(role, RAFT_FOLLOWER);
+    assert_int_equal(give(c, 2, 3), ERR_NOT_FOUND);
+    assert_int_equal(cluster_status(c, 3).role, role);
+    cluster_free(c);
+}
+
 static void ignored_by_a_leader(void **state)
 {
     struct cluster *c = one_behind();
@@ -138,6 +152,7 @@ int main(void)
         cmocka_unit_test(commit_is_learned),
         cmocka_unit_test(conflicting_entries_are_replaced),
         cmocka_unit_test(refused_behind_a_gap),
+        cmocka_unit_test(entries_behind_a_gap_end_no_election),
         cmocka_unit_test(ignored_by_a_leader),
         cmocka_unit_test(committed_change_is_written),
     };

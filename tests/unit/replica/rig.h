@@ -27,6 +27,7 @@ static struct {
     uint64_t sent_index[64];
     struct raft_snapshot_meta installing;
     struct bytes *read_index; /* request data of the last MSG_READ_INDEX */
+    struct raft_witness_request witness; /* the last request */
 } rig;
 
 static inline uint64_t on_persist(void *ctx, const struct raft_ready *ready)
@@ -83,6 +84,11 @@ static inline void on_note(void *ctx, bool is_debug, const char *text)
 {
 }
 
+static inline void on_witness(void *ctx, const struct raft_witness_request *rq)
+{
+    rig.witness = *rq;
+}
+
 static inline uint64_t on_request_id(void *ctx, const struct raft_entry *e)
 {
     return e->data && e->data->size == 8 ? get_be64(e->data->data) : 0;
@@ -100,6 +106,7 @@ static inline void start(uint32_t voters)
         .install = on_install,
         .changed = on_changed,
         .note = on_note,
+        .witness = on_witness,
         .request_id = on_request_id,
     };
     const struct replica_config config = {

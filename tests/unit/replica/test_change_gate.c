@@ -110,12 +110,55 @@ static void a_removal_waits_until_a_majority_outlasts_it(void **state)
     check_removal_beside_failed_voter(true, 1); /* a new leader */
 }
 
+/* OTHER appends the removal of a member and fails, and the witness elects SELF.
+ * Returns whether SELF then begins to commit with the witness. */
+static bool records_after_inheriting_removal(uint64_t removed)
+{
+    struct raft_message m = {.type = RAFT_MSG_APP,
+                             .from = OTHER,
+                             .to = SELF,
+                             .term = 1,
+                             .entry_count = 1};
+    m.entries = mem_zalloc(sizeof *m.entries);
+    m.entries[0] =
+        (struct raft_entry){.term = 1,
+                            .index = 1,
+                            .type = RAFT_ENTRY_CONF_CHANGE,
+                            .data = proto_conf_change(80, RAFT_CONF_REMOVE_NODE,
+                                                      removed, slice_str(""))};
+    start(2);
+    replica_witness_applied(rig.r, 9);
+    replica_step(rig.r, &m);
+    bool records = false;
+    for (int i = 0; i < 100 && !records; i++) {
+        tick(1);
+        sync_log();
+        const struct raft_witness_request rq = rig.witness;
+        rig.witness.witness = 0;
+        records = rq.witness && rq.kind == RAFT_WITNESS_RECORD;
+        if (rq.witness) {
+            replica_witness_answered(rig.r, &rq, RAFT_WITNESS_GRANTED, rq.term);
+        }
+    }
+    assert_true(replica_status(rig.r)->last_index > 1); /* it was elected */
+    finish();
+    return records;
+}
+
+/* The witness would then vote for none of the remaining members. */
+static void a_leader_commits_no_own_removal_with_the_witness(void **state)
+{
+    assert_true(records_after_inheriting_removal(OTHER));
+    assert_false(records_after_inheriting_removal(SELF));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_conf_change_that_came_too_early_waits),
         cmocka_unit_test(a_forwarded_conf_change_waits_too),
         cmocka_unit_test(a_removal_waits_until_a_majority_outlasts_it),
+        cmocka_unit_test(a_leader_commits_no_own_removal_with_the_witness),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

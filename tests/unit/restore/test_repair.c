@@ -4,7 +4,9 @@
 
 #include "../mvcc/fixture.h"
 
+#include "base/file.h"
 #include "base/rng.h"
+#include "lifecycle/lifecycle.h"
 #include "restore/restore.h"
 #include "wal/wal.h"
 
@@ -214,6 +216,40 @@ static void applied_index_comes_from_the_row_with_a_checksum(void **state)
     assert_int_equal(repair(), 0);
 }
 
+/* The log still has the lost records, so a store that is rebuilt from it would
+ * differ from the repaired one. */
+static void lost_records_forbid_a_rebuild_from_the_log(void **state)
+{
+    struct buf json = BUF_INIT(SIZE_MAX);
+    struct lifecycle s;
+    unlink("member/" LIFECYCLE_FILE);
+    zero_page(block_of(100).key);
+    assert_int_not_equal(repair(), 0);
+    assert_int_equal(file_read("member/" LIFECYCLE_FILE, &json), 0);
+    assert_int_equal(lifecycle_decode(buf_slice(&json), &s), 0);
+    assert_true(s.store_differs);
+    buf_release(&json);
+}
+
+/* Without them, the writes of another branch could not be reported. */
+static void epochs_are_kept(void **state)
+{
+    const struct lineage l = {.index = 1, .count = 1, .epochs[0] = {7, 1, 1}};
+    struct bytes *encoded = lineage_encode(&l);
+    struct slice row;
+    kvdb_stage_put(f.db, KVDB_STATE, slice_str(LINEAGE_ROW),
+                   bytes_slice(encoded));
+    fixture_put(&f, "later", "1");
+    assert_int_equal(fixture_flush(&f), 0);
+    assert_int_equal(repair(), 0);
+    fixture_open(&f);
+    assert_int_equal(kvdb_get(f.db, KVDB_STATE, slice_str(LINEAGE_ROW), &row),
+                     0);
+    assert_true(slice_eq(row, bytes_slice(encoded)));
+    fixture_close(&f);
+    bytes_unref(encoded);
+}
+
 static void check_resumes_no_defragmentation(void **state)
 {
     struct restore_check check;
@@ -261,6 +297,9 @@ int main(void)
         cmocka_unit_test_setup(applied_index_comes_from_the_row_with_a_checksum,
                                fill_store),
         cmocka_unit_test_setup(check_resumes_no_defragmentation, fill_store),
+        cmocka_unit_test_setup(lost_records_forbid_a_rebuild_from_the_log,
+                               fill_store),
+        cmocka_unit_test_setup(epochs_are_kept, fill_store),
         cmocka_unit_test(leaf_page_costs_only_its_keys),
     };
     return cmocka_run_group_tests(tests, make_log, NULL);

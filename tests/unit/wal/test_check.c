@@ -87,6 +87,24 @@ static void sound_while_written(void **state)
     }
 }
 
+/* The first header then has a hard state and a snapshot record, for which the
+ * check has no callbacks. */
+static void sound_without_its_first_segments(void **state)
+{
+    wal_hard_state(w, 1, 1, last_index);
+    wal_snapshot(w, last_index, 1, slice_str("conf"));
+    wal_rotate(w);
+    append_frames();
+    wal_snapshot(w, last_index, 1, slice_str("conf"));
+    wal_submit(w, true);
+    wal_release(w, last_index);
+    append_frames();
+    struct wal_stats stats;
+    wal_get_stats(w, &stats);
+    assert_int_equal(stats.segment_count, 1);
+    assert_int_equal(check(), 0);
+}
+
 /* A start cannot distinguish this from a torn write, but the writer knows that
  * the frame was durable. */
 static void lost_last_frame_is_damage(void **state)
@@ -127,6 +145,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(sound_while_written),
+        TEST(sound_without_its_first_segments),
         TEST(lost_last_frame_is_damage),
         TEST(lost_last_segment_is_damage),
         TEST(unreadable_sector_is_damage),
