@@ -2,13 +2,15 @@
 # Runs the simulators; called by tests/tests.mk.
 #   tests/sim.sh runs sim|life BUILD RUNS SEED JOBS
 #   tests/sim.sh bugs BUILD JOBS
+#   tests/sim.sh regressions BUILD JOBS
 set -euo pipefail
 
 # Page faults are a third of a run's time, and huge pages avoid most of them.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
 log=$(mktemp)
 BY_CHECK='check[a-z_]*: Assertion'
-trap 'rm -f "$log"' EXIT
+trap 'rm -f "$log" "$log".*' EXIT
+REGRESSIONS=$(dirname "$0")/regressions.txt
 # Number of seeds within which each injected bug must be found. The search ends at the first
 # failure; the rarest bugs need more than 1,000 seeds.
 BUGS_RUNS=5000
@@ -74,9 +76,19 @@ runs() {
     [[ $failed == 0 && $status == 0 ]]
 }
 
+# Prints the rows of the table of pinned runs, without the spaces around the separators.
+regression_rows() {
+    sed -E '/^ *(#|$)/d; s/ *\| */|/g' "$REGRESSIONS"
+}
+
+# Prints the bugs that have no pinned run, and therefore need a search.
+unpinned_bugs() { # BUILD
+    "$1/sim.bug" --list-bugs | grep -vxFf <(regression_rows | cut -d'|' -f2)
+}
+
 bugs() {
     local build=$1 jobs=$2 bug hosts faults found=0 missed=0
-    for bug in $("$build/sim.bug" --list-bugs | grep -v '^LIFE_'); do
+    for bug in $(unpinned_bugs "$build" | grep -v '^LIFE_'); do
         if "$build/sim.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" --runs $BUGS_RUNS --jobs "$jobs" \
             --storm $BUGS_STORM_MS --until-failure --no-shrinking >"$log" 2>&1; then
             echo "$bug: not found in $BUGS_RUNS seeds"
@@ -101,7 +113,7 @@ bugs() {
             missed=$((missed + 1))
         fi
     done
-    for bug in $("$build/sim.bug" --list-bugs | grep '^LIFE_'); do
+    for bug in $(unpinned_bugs "$build" | grep '^LIFE_'); do
         read -r hosts faults <<<"${SITUATIONS[$bug]:-}"
         if "$build/life.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" \
             ${hosts:+--hosts "$hosts" --faults "$faults"} \
@@ -117,10 +129,62 @@ bugs() {
     [[ $missed == 0 && $found -gt 0 ]]
 }
 
+# Checks one row in both ways. The first line of the output begins with "ok" or "FAILED".
+regression() { # BUILD ROW
+    local name bug arguments expected situation program words output status=0
+    IFS='|' read -r name bug arguments expected situation <<<"$2"
+    if [[ $arguments != *--seed\ * || -z $expected || -z $situation ]]; then
+        echo "FAILED: not a valid row of $REGRESSIONS: $2"
+        return
+    fi
+    program=$1/$name
+    [[ $name != sim ]] || arguments+=' --no-shrinking'
+    read -ra words <<<"$arguments"
+    if ! output=$("$program.rel" "${words[@]}" 2>&1); then
+        echo "FAILED: $bug: the run fails without the bug"
+        echo "$output"
+        echo "repeat it with: $program.rel $arguments --verbose"
+        return
+    fi
+    output=$("$program.bug" --bug "$bug" "${words[@]}" 2>&1) || status=$?
+    if [[ $status == 1 && $output == *"$expected"* ]]; then
+        echo "ok $bug"
+    elif [[ $status -gt 1 ]]; then
+        echo "FAILED: $bug: $program.bug cannot run this row"
+        echo "$output"
+    else
+        echo "FAILED: $bug: the run with the bug no longer fails with \"$expected\""
+        echo "$output"
+        echo "situation: $situation"
+        echo "find a new seed for $REGRESSIONS with: $program.bug --bug $bug" \
+            "${arguments/--seed/--from} --runs $LIFE_BUGS_RUNS --until-failure"
+    fi
+}
+
+regressions() {
+    local build=$1 jobs=$2 rows i passed=0 failed=0
+    mapfile -t rows < <(regression_rows)
+    for i in "${!rows[@]}"; do
+        ((i < jobs)) || wait -n || true
+        regression "$build" "${rows[i]}" >"$log.$i" &
+    done
+    wait
+    for i in "${!rows[@]}"; do
+        cat "$log.$i"
+        if [[ $(head -n1 "$log.$i") == 'ok '* ]]; then
+            passed=$((passed + 1))
+        else
+            failed=$((failed + 1))
+        fi
+    done
+    echo "regressions: $passed passed, $failed failed"
+    [[ $failed == 0 && $passed -gt 0 ]]
+}
+
 case ${1:-} in
-runs | bugs) "$@" ;;
+runs | bugs | regressions) "$@" ;;
 *)
-    echo "usage: tests/sim.sh runs|bugs ..." >&2
+    echo "usage: tests/sim.sh runs|bugs|regressions ..." >&2
     exit 2
     ;;
 esac

@@ -70,6 +70,7 @@
     X(LIFE_RETIRED_BELIEVED) /* leaves on the word of a removed host */     \
     X(LIFE_REPAIR_REJOINS) /* a repaired store keeps its history */         \
     X(LIFE_REPAIR_BUMPS_FIRST) /* raises the revision before the replay */  \
+    X(LIFE_REPAIR_UNDONE) /* rebuilds a repaired store from the log */      \
     X(LIFE_SLOW_VOTER_FAILS) /* records and elects again and again */       \
     X(LIFE_SLOW_MEMBER_RETURNS) /* ends a record for a stalling member */   \
     X(LIFE_LATE_READ_DISCARDED) /* accepts only the last read index */      \

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/bug.h"
 #include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
@@ -341,7 +342,8 @@ int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
         n->repair.log_is_complete = access(n->paths.store, F_OK) != 0;
     }
     if (had_log && n->state.store_differs && !n->repair.lacks_store &&
-        !n->config->force_new_cluster && access(n->paths.store, F_OK) != 0) {
+        !n->config->force_new_cluster && access(n->paths.store, F_OK) != 0 &&
+        !HAS_BUG(LIFE_REPAIR_UNDONE)) {
         return boot_refuse(
             "the store is missing, and the write-ahead log would rebuild "
             "different data",
