@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # What a host without data tells the members while it waits for its cluster.
+# bats file_tags=safety
 load ../helper
 
 teardown() {

@@ -80,12 +80,13 @@ restart_with_prune() {
 # bats test_tags=safety
 @test "keys that the mirror never copies are kept" {
     clusters_start
-    put_keys 2 b/ b/cofre/hooks/x b/stale cofre/hooks/x
+    # A key that is not the name of a hook, because the leader would add that hook's progress.
+    put_keys 2 b/ b/cofre/hooks/x/y b/stale cofre/hooks/x/y
     prunes 1 2 --dest-prefix b/
-    has_keys 2 'b/ b/cofre/hooks/x cofre/hooks/x'
+    has_keys 2 'b/ b/cofre/hooks/x/y cofre/hooks/x/y'
     node_stop mirror
     prunes 2 2 --prefix a/ --no-dest-prefix
-    has_keys 2 cofre/hooks/x
+    has_keys 2 cofre/hooks/x/y
 }
 
 # The keys contain the bytes 0x00 and 0xff, and each is a prefix of the next.

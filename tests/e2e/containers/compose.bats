@@ -159,11 +159,13 @@ reconnect() { # number network
     docker network connect --alias "cofre$1" "$2" "$(container "$1")"
 }
 
+# bats test_tags=safety
 @test "a leader cut off from the network rejoins, from the log" {
     local lead other net before
     net=$(network)
     lead=$(leader)
     other=$((lead % 3 + 1))
+    ctl_on "$lead" put /first 1
     before=$(docker logs "$(container "$lead")" 2>&1 |
         grep -c "applied snapshot" || true)
     cut_off "$lead"
@@ -217,11 +219,12 @@ has_lost() { # number of-number
 @test "all containers killed at once come back with what they had" {
     local i
     wait_for 10 ctl put /killed 1
+    single_puts /kept/ 30
     for i in 1 2 3; do container "$i"; done | xargs docker kill
     compose up -d --no-build
     for i in 1 2 3; do wait_for 20 node_healthy "$i"; done
     is 1 "$(ctl get /killed --print-value-only)"
-    is 350 "$(ctl get /many/ --prefix --keys-only | grep -c .)"
+    is 30 "$(ctl get /kept/ --prefix --keys-only | grep -c .)"
 }
 
 # bats test_tags=first,safety
@@ -236,6 +239,7 @@ has_lost() { # number of-number
 @test "the same with docker-compose 1.29" {
     command -v docker-compose >/dev/null || skip "no docker-compose here"
     [[ $(docker-compose version --short) == 1.* ]] || skip "not of version 1"
+    wait_for 10 ctl put /down 1
     compose down --timeout 5
     compose_command() { echo docker-compose; }
     compose up -d --no-build

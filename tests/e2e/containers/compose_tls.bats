@@ -117,6 +117,7 @@ peer_port() { # CERTIFICATE
         get /first --print-value-only)"
 }
 
+# bats test_tags=access
 @test "renewed certificates are loaded without a restart" {
     local started
     started=$(docker inspect -f '{{.State.StartedAt}}' "$(container_of etcd)")
@@ -137,6 +138,7 @@ served() { # FILE: what etcd shows its clients
         openssl x509 | cmp - "$1"
 }
 
+# bats test_tags=access
 @test "lost certificates are made again by the same CA; a lost CA is replaced by a new one" {
     files ca.pem
     compose down -t 5

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Nodes in containers form a cluster, and rejoin it with data, without data,
 # or after their removal. Each test covers a row of the decision table.
+# bats file_tags=safety
 load ../helper
 load ../docker
 
@@ -70,7 +71,6 @@ endpoints() {
     echo "127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3"
 }
 
-# bats test_tags=safety
 @test "a cluster is formed only when all nodes are present" {
     up cofre1 cofre2
     wait_for 30 says 1 "waiting for cofre3"
@@ -82,7 +82,6 @@ endpoints() {
     is OK "$(on 1 put /kept 1)"
 }
 
-# bats test_tags=safety
 @test "after a stop of all nodes, those with data start without waiting for all" {
     compose down -t 5
     up cofre1 cofre2
@@ -92,7 +91,6 @@ endpoints() {
     wait_for 60 value 3 /two 2
 }
 
-# bats test_tags=safety
 @test "each volume is lost in turn, including the leader's" {
     local i
     write_begin "$(endpoints)" /w1/
@@ -107,7 +105,6 @@ endpoints() {
     is OK "$(on 1 put /all 3)"
 }
 
-# bats test_tags=safety
 @test "a node is killed repeatedly while it is replaced" {
     local pause
     write_begin "$(endpoints)" /w2/
@@ -123,7 +120,6 @@ endpoints() {
     write_end ctl
 }
 
-# bats test_tags=safety
 @test "a node is interrupted after it was added, before it has recorded this" {
     local id
     lose 2
@@ -136,7 +132,6 @@ endpoints() {
     wait_for 60 voters 3
 }
 
-# bats test_tags=safety
 @test "a removed node joins again, and its old data are kept aside" {
     local id
     id=$(on 1 member list | awk -F, '/ cofre2,/ { print $1 }')
@@ -180,7 +175,6 @@ listed() { # URL
     wait_for 90 voters 5
 }
 
-# bats test_tags=safety
 @test "two of five volumes are lost at once" {
     write_begin "$(endpoints)" /w3/
     compose rm -sf cofre2 cofre3
@@ -192,7 +186,6 @@ listed() { # URL
     write_end ctl
 }
 
-# bats test_tags=safety
 @test "a second node of the same name does not replace the first one" {
     local before
     before=$(on 1 member list)
@@ -203,7 +196,6 @@ listed() { # URL
     docker rm -fv "$TAG-cofre6"
 }
 
-# bats test_tags=safety
 @test "no new cluster where another node still has data" {
     compose down -t 5
     docker volume rm "${TAG}_data1" "${TAG}_data2" "${TAG}_data3"
@@ -215,7 +207,6 @@ listed() { # URL
 }
 
 # Current compose files and charts start the node directly.
-# bats test_tags=safety
 @test "volumes of nodes that were started without the start script" {
     local i
     compose down -v -t 1
@@ -234,7 +225,6 @@ YML
     for i in 1 2 3; do wait_for 10 value "$i" /old 2; done
 }
 
-# bats test_tags=safety
 @test "the majority is lost: one node continues alone, and the others join it" {
     lose 1
     lose 2
@@ -255,7 +245,6 @@ YML
     is OK "$(on 1 put /again 1)"
 }
 
-# bats test_tags=safety
 @test "a volume is lost while authentication is enabled" {
     export ETCDCTL_USER=root:r00t
     compose down -v -t 1

@@ -41,7 +41,6 @@ says() { # NUMBER TEXT
     on 1 put /kept 1
 }
 
-# bats test_tags=safety
 @test "an additional node is refused" {
     registered 4
     wait_for 20 says 4 "already has 3 nodes"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # deploy/init/discover.sh: hosts without containers identify themselves in a list and form one
 # cluster. Each host is a network namespace.
+# bats file_tags=safety
 load ../helper
 load ../hosts
 load ../kit
@@ -31,7 +32,6 @@ teardown_file() {
     run ! grep damaged "$DIR/2.log"
 }
 
-# bats test_tags=safety
 @test "a host that has lost its data, and all hosts off at once" {
     host_end 2
     rm -r "$DIR/2"

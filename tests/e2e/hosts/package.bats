@@ -16,7 +16,7 @@ setup_file() {
     command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn here"
     mkdir "$DIR/overlays"
     mount -t tmpfs overlays "$DIR/overlays"
-    flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" package
+    once package make_here package
     hub_start
     local i
     for i in 1 2 3; do
@@ -221,6 +221,7 @@ is_backed_up() { # KEY TEXT
     inside 1 rm -f /etc/default/cofre /etc/default/cofre.rpmsave
 }
 
+# bats test_tags=safety
 @test "three hosts with one list; the last one without Debian's package" {
     install_package 1
     install_package 2
@@ -235,6 +236,7 @@ is_backed_up() { # KEY TEXT
     wait_for 10 value 3 greeting again
 }
 
+# bats test_tags=safety
 @test "an upgrade does not wait for a majority" {
     inside 2 systemctl stop cofre
     inside 3 systemctl stop cofre
@@ -262,6 +264,7 @@ is_backed_up() { # KEY TEXT
     has "$(inside 2 cofre-recover 2>&1 || true)" "there is nothing to recover"
 }
 
+# bats test_tags=safety
 @test "an invalid setting results in one line in the journal" {
     inside 3 systemctl disable --now cofre
     inside 3 rm -r /var/lib/cofre/data
