@@ -204,6 +204,9 @@ closure = $(sort $(1) $(foreach m,$(1),$(call closure,$(USES_$(m)))))
 
 .PHONY: all libraries install uninstall package release publish deps up down clean-data clean help FORCE
 .DELETE_ON_ERROR:
+# Searching for rules that could remake the thousands of .d files would take half of the time of an idle make.
+.SUFFIXES:
+%.d: ;
 .SECONDARY:
 all: $(BUILD)/cofre $(BUILD)/cofrectl
 

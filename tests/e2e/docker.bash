@@ -16,7 +16,7 @@ build_image() {
     TAG=${DIR##*.}
     TAG=e2e${TAG,,}
     export DIR TAG COFRE_IMAGE=cofre-e2e:$TAG
-    "$ROOT/deploy/image.sh" "$COFRE_IMAGE"
+    name_image "$COFRE_IMAGE"
 }
 
 # For setup_file, after build_image: sets the name and free ports of a compose project.

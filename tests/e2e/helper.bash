@@ -21,6 +21,16 @@ now_ms() {
     echo $((${EPOCHREALTIME/./} / 1000))
 }
 
+# once NAME COMMAND...: runs the command for the first file of a run of tests/e2e.sh that needs
+# its result. The other files wait for it.
+once() {
+    local mark=${E2E_RUN_DIR:-$BATS_RUN_TMPDIR}/once-$1
+    {
+        flock 9
+        [ -e "$mark" ] || { "${@:2}" 9>&- && touch "$mark"; }
+    } 9>"$mark.lock"
+}
+
 # ---- ports
 
 # shellcheck source=tests/lib/ports.bash
@@ -84,7 +94,7 @@ await_history_id() {
 # The syncs of members that start later are delayed by the milliseconds in $DIR/NUMBER.delay.
 use_slow_disks() {
     local program=$BUILD/faults/slow_disk
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${program#"$ROOT"/}"
+    once slow_disk make_here "${program#"$ROOT"/}"
     "$program" "$DIR/none" true || skip "the kernel has no seccomp notifications"
     # shellcheck disable=SC2016 # the wrapper expands them
     printf '#!/bin/sh\nexec "%s" "$DIR/${2#m}.delay" "%s" "$@"\n' "$program" "$COFRE" >"$DIR/cofre"
@@ -216,6 +226,8 @@ endpoints() {
 # ctl ARG...: runs cofrectl with the endpoints of all members; ctl_on I ARG...: with the
 # endpoint of member I.
 ctl() {
+    local -
+    set +T # bats would record a stack trace before each command of endpoints
     "$COFRECTL" --endpoints="$(endpoints)" "$@"
 }
 
@@ -294,11 +306,27 @@ is_leader() {
     [ "$(leader)" = "$1" ]
 }
 
-# Installs cofre below $DIR/usr. A lock serializes parallel test files, because the first
-# one may have to build the client library.
+# Runs make in this checkout. A lock serializes parallel test files, which share the build directory.
+make_here() { # ARGUMENT...
+    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "$@"
+}
+
+# Gives this name to an image of $COFRE. A run of tests/e2e.sh builds the image of each program
+# once, and removes it at the end.
+name_image() { # NAME
+    local shared
+    if [ -n "${E2E_RUN_DIR:-}" ]; then
+        shared=${E2E_RUN_DIR##*.}-${COFRE##*/}
+        once "$shared" "$ROOT/deploy/image.sh" "cofre-e2e:run-$shared"
+        docker tag "cofre-e2e:run-$shared" "$1"
+    else
+        "$ROOT/deploy/image.sh" "$1"
+    fi
+}
+
+# Installs cofre below $DIR/usr.
 install_there() {
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" \
-        PREFIX="$DIR/usr" install
+    make_here PREFIX="$DIR/usr" install
 }
 
 # compile_there PROGRAM SOURCE [FLAG...]: builds $DIR/PROGRAM with the client library that

@@ -13,7 +13,7 @@ setup() {
         skip "no Docker engine with Compose here"
     cd "$DIR" || return
     cp "$(docker info -f '{{range .ClientInfo.Plugins}}{{if eq .Name "compose"}}{{.Path}}{{end}}{{end}}')" compose
-    "$ROOT/deploy/image.sh" "cofre-e2e:$TAG"
+    name_image "cofre-e2e:$TAG"
     mkdir overlays
     mount -t tmpfs overlays overlays
     hub_start

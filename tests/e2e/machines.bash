@@ -25,6 +25,8 @@ boot() { # NUMBER
         -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
     # Images for containers have a policy that forbids every restart.
     rm -f "$at/root/etc/machine-id" "$at/root/usr/sbin/policy-rc.d"
+    # Indexing this machine's manual pages would take most of the time of each installation.
+    rm -f "$at/root/var/lib/man-db/auto-update"
     (
         move_to_own_cgroup "$TAG-$1"
         exec systemd-nspawn -D "$at/root" --boot --machine="$TAG-$1" \
@@ -67,6 +69,6 @@ inside() { # NUMBER WORD...
 # Installing the same package again counts as an upgrade.
 install_package() { # NUMBER
     mkdir -p "$DIR/overlays/$1/root/opt"
-    flock "$BUILD/.install" cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
+    cp "$BUILD"/cofre_*.deb "$DIR/overlays/$1/root/opt/cofre.deb"
     inside "$1" dpkg -i /opt/cofre.deb
 }

@@ -2,7 +2,7 @@
 # contains the program of member I; without this file it is cofre.
 
 members() {
-    cat "$DIR/set"
+    echo "$(<"$DIR/set")"
 }
 
 run_member() { # I FLAG...

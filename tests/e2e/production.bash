@@ -16,7 +16,7 @@ production_begin() { # systemd|compose
     if [ "$KIND" = compose ]; then
         command -v dockerd >/dev/null && docker compose version || skip "no Docker engine with Compose here"
         cp "$(docker info -f '{{range .ClientInfo.Plugins}}{{if eq .Name "compose"}}{{.Path}}{{end}}{{end}}')" "$DIR/compose"
-        "$ROOT/deploy/image.sh" "cofre-e2e:$TAG"
+        name_image "cofre-e2e:$TAG"
     else
         command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn here"
     fi

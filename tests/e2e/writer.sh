@@ -5,8 +5,10 @@
 # A write without an answer is not repeated, because it may have been applied.
 client=$1 endpoints=$2 prefix=$3 acked=$4
 n=0
+# shellcheck source=tests/lib/conditions.bash
+. "${0%/*}/../lib/conditions.bash"
 trap 'exit 0' TERM
-while sleep 0.05; do
+while pause 0.1; do
     n=$((n + 1))
     if "$client" --endpoints="$endpoints" --command-timeout=1s \
         put "$prefix$n" "$n" >/dev/null 2>&1; then

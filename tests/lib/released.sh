@@ -35,7 +35,7 @@ build() {
 mkdir -p "$cache" && (
     flock 9
     [ -x "$folder/cofrectl" ] || build
-) 9>"$cache/.lock-cofre"
+) 9>"$cache/.lock-cofre-$commit"
 if [ -x "$folder/cofrectl" ]; then
     echo "$folder"
 else

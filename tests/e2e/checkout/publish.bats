@@ -82,7 +82,7 @@ has_notices() { # FILE
 
 @test "make uninstall removes what make install has installed, and nothing else" {
     local places=(DESTDIR="$DIR/root" PREFIX=/opt LIBDIR=/opt/lib64 PYTHON_DIR=/python)
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${places[@]}" install
+    make_here "${places[@]}" install
     has_notices root/opt/share/doc/cofre/copyright
     /usr/bin/python3 -m compileall -q root/python
     touch root/opt/bin/cofre-own root/opt/lib/cofre/data

@@ -7,7 +7,7 @@ load ../helper
 setup_file() {
     # Builds everything first: the linked objects would not be rebuilt after a change of a
     # header.
-    flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" all libraries
+    make_here all libraries
     OWN=$(mktemp -d "$BUILD/release-XXXX")
     export OWN
     cp -al "$BUILD"/{deps,gen,rel,pic} "$OWN/"

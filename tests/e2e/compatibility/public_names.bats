@@ -37,7 +37,7 @@ page() {
 @test "every recorded name exists, and every name is recorded" {
     local backups
     export LC_ALL=C
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${BUILD#"$ROOT"/}/libcofre.so.0"
+    make_here "${BUILD#"$ROOT"/}/libcofre.so.0"
     backups=$(free_port)
     PEER_SCHEME=https cluster_init 2 --peer-auto-tls --witness "$BATS_TEST_TMPDIR/witness" \
         --metrics extensive --audit-log stdout

@@ -9,7 +9,7 @@ load ../production
 NET=192.0.2
 
 setup_file() {
-    flock "$BUILD/.install" make -C "$ROOT" -s BUILD="$BUILD" package
+    once package make_here package
 }
 
 teardown() {

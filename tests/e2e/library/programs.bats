@@ -88,7 +88,7 @@ python() { # ARG...
 make_packages() {
     [ ! -d "$DIR/packages" ] || return 0
     mkdir "$DIR/packages"
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" libraries
+    make_here libraries
     BUILD=$BUILD "$ROOT/deploy/release/package_library.sh" "$DIR/packages"
 }
 
@@ -121,7 +121,7 @@ make_packages() {
 }
 
 @test "a thread for each handle, under ThreadSanitizer" {
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${BUILD#"$ROOT/"}/threads.tsan"
+    make_here "${BUILD#"$ROOT/"}/threads.tsan"
     run timeout 60 "$BUILD/threads.tsan" "$(node_url 1)"
     echo "$output"
     [ "$status" = 0 ]

@@ -6,7 +6,7 @@ load ../s3
 
 setup() {
     CONTRACT=$BUILD/faults/witness_contract
-    flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "${CONTRACT#"$ROOT"/}"
+    make_here "${CONTRACT#"$ROOT"/}"
     cluster_init 1
 }
 
