@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) proof test-programs proof-programs e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -98,6 +98,9 @@ sim: $(BUILD)/sim.rel $(BUILD)/sim.san
 	@tests/sim.sh runs sim $(BUILD) $(RUNS) $(SEED) $(JOBS)
 sim-bugs: $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/witness_runs
 	@tests/sim.sh bugs $(BUILD) $(JOBS)
+# Checks that each pinned run passes, and that it fails with its bug injected.
+regressions: $(addprefix $(BUILD)/,sim.rel sim.bug life.rel life.bug)
+	@tests/sim.sh regressions $(BUILD) $(JOBS)
 # The simulator of a cluster's whole life, which runs all of server/: make life RUNS=n SEED=first. REPLACES(name) in its files replaces a function.
 define life_simulator
 $(BUILD)/life.$(1): private WRAPPED := $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' /dev/null $(wildcard tests/life/*.c tests/life/apps/*.c))
@@ -179,8 +182,8 @@ parsers: $(TARGETS:%=$(BUILD)/san/parse/%)
 fuzz-seeds: $(TARGETS:%=$(BUILD)/fuzz/%)
 	@tests/fuzz.sh seeds $(BUILD) $(TARGETS)
 
-# The entry points. Their suites run one after the other, because they use the same ports.
-test proof:
+# The entry points.
+test gate proof:
 	@BUILD=$(BUILD) tests/all.sh $@
 test-all: proof
 test-unit: SUITES := lint unit parsers
@@ -203,12 +206,13 @@ $(ALL_FEATURES:%=test-%): test-%: e2e-programs
 	@$(if $(filter $* $(SHARES_$*),$(UNIT_MODULES)),$(MAKE) --no-print-directory unit-$*)
 	@$(if $(strip $(call e2e_of,$*)),BUILD=$(BUILD) tests/e2e.sh $(call e2e_of,$*))
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
-# All programs that the suites of `make test` and `make proof` run. They are built first, so that parallel suites do not build anything.
+# All programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-proof-programs: test-programs $(FEATURE_PROGRAMS) $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/life.san $(BUILD)/faults/witness_contract $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
-  $(addprefix $(BUILD)/tls/,probe hold silent) $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(addprefix $(BUILD)/bench/,load steady calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy $(FAULT_PROGRAMS)
+gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
+proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
+  $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
+  $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy
 # Programs that make a disk slow and a network distant.
 $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
 	$(call link,rel,-lpthread)

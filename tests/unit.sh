@@ -2,8 +2,7 @@
 # Runs unit test programs in parallel, one per core, each in its own temporary folder, and prints
 # the number of passed and failed tests at the end.
 #   tests/unit.sh PROGRAM...
-# CHANGED=1 skips programs that have passed and are unchanged. SLOW may name a file to which the
-# duration in seconds and the name of each program are written. A program fails if it takes
+# CHANGED=1 skips programs that have passed and are unchanged. A program fails if it takes
 # longer than UNIT_LIMIT_S seconds.
 set -euo pipefail
 
@@ -38,7 +37,7 @@ cause() { # LOG
 
 # one COUNTS PROGRAM: adds a line, passed and failed, to the file COUNTS.
 one() {
-    local dir failed=0 start=${EPOCHREALTIME/./} name=unit/${2##*/unit/}
+    local dir failed=0 name=unit/${2##*/unit/}
     # The program may read scenarios from the module's folder.
     local files=("$2" "$here/${name%/*}")
     if is_proven "$name" "${files[@]}"; then
@@ -58,8 +57,6 @@ one() {
             note_passed "$name" "${files[@]}"
         fi
         echo "$(grep -c '^\[       OK \]' "$dir/log" || true) $failed 0" >>"$1"
-        [[ -z ${SLOW:-} ]] ||
-            echo "$(((${EPOCHREALTIME/./} - start) / 1000000)) $name" >>"$SLOW"
     ) 9>"$1.lock"
     rm -rf "$dir"
 }

@@ -6,7 +6,7 @@
 #                                  line if it is not available (the reason is on stderr)
 # Names: etcd etcd34 etcdctl etcdutl helm kubeconform kube-apiserver compose prometheus promtool
 # docker-registry versitygw (an S3 server). COFRE_PEERS names the cache. Go verifies the modules
-# with its checksum database.
+# with its checksum database. With PEERS=0 nothing is built, and only cached programs are found.
 set -u
 
 cache=${COFRE_PEERS:-${XDG_CACHE_HOME:-$HOME/.cache}/cofre-peers}
@@ -80,7 +80,7 @@ unpack() { # name module version package
 
 # Prints the program's path. A lock ensures that parallel suites build each program once.
 find_or_build() { # name module version package
-    is_built "$1" "$3" || {
+    is_built "$1" "$3" || [ "${PEERS:-1}" = 0 ] || {
         mkdir -p "$cache" &&
             (
                 flock 9
