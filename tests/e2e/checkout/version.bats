@@ -52,7 +52,7 @@ setup() {
     commit
     echo 0.10.0 >VERSION
     fails_with 'must have the line: appVersion: "0.10.0"'
-    has "$output" "upgrading.md must describe"
+    has "$output" "docs/guides/upgrading.md must describe"
     has "$output" "README.md:1:cofre:0.9.0 is not version 0.10.0"
 }
 
