@@ -44,7 +44,9 @@ check_raised() {
 check_previous() {
     local received
     received=$(received_commit)
-    if [[ -n $received ]] && ! git merge-base --is-ancestor "$received" "$previous" &&
+    if [[ -z $received ]]; then
+        echo "cannot tell what has been released; run: git fetch origin main:refs/remotes/origin/main"
+    elif ! git merge-base --is-ancestor "$received" "$previous" &&
         ! git diff --quiet "$previous" "$received" -- "${PRODUCT[@]}" && has_product_changed "$received"
     then
         echo "${received:0:8} has been released since ${previous:0:8}; raise VERSION, and run:" \

@@ -75,6 +75,16 @@ setup() {
     done
 }
 
+@test "a checkout that does not know the main branch cannot pass" {
+    git branch feature
+    git clone -q --single-branch -b feature . ../single
+    cp tests/previous_release.txt ../single/tests/
+    cd ../single
+    fails_with "cannot tell what has been released"
+    git fetch -q origin main:refs/remotes/origin/main
+    tests/version.sh
+}
+
 @test "a previous release that is not in the history is an error" {
     echo 0123abc >tests/previous_release.txt
     fails_with "is not in the history"
