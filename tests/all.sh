@@ -67,7 +67,7 @@ run_suite() { # SUITE
     if [[ ${#files[@]} -gt 0 ]] && is_proven "test/$name" "${files[@]}"; then
         echo "left out: all of $name, which passed before with the same files" >"$work/$name.log"
     else
-        { time ("suite_$name") >"$work/$name.log" 2>&1 </dev/null; } 2>"$work/$name.cpu"
+        { time { ("suite_$name") >"$work/$name.log" 2>&1 </dev/null; }; } 2>"$work/$name.cpu"
         status=$?
         [[ $status != 0 || ${#files[@]} == 0 ]] || note_passed "test/$name" "${files[@]}"
     fi
@@ -156,8 +156,9 @@ find_gate_tools() {
 
 run_gate() {
     local name
-    # Nothing may count as passed because of an earlier run.
-    export CHANGED=''
+    # No setting may restrict the suites, whether it comes from the environment or from make.
+    unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS
+    MAKEFLAGS=$(sed -E 's/ (CHANGED|UNIT|TARGETS|ROWS|FLIPS|SIM_RUNS)=(\\ |[^ ])*//g' <<<"$MAKEFLAGS")
     find_gate_tools >"$work/missing" &
     make -s gate-programs || exit 1
     wait
@@ -168,7 +169,8 @@ run_gate() {
     }
     suites=(version test tls regressions new-seeds e2e-gate)
     lane e2e-gate
-    lane version test tls regressions new-seeds
+    lane version test
+    lane tls regressions new-seeds
     wait
     for name in "${suites[@]}"; do count "$name" strict; done
 }

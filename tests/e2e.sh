@@ -1,8 +1,8 @@
 #!/bin/bash
 # Runs the end-to-end tests on the built binaries.
 #   tests/e2e.sh [BATS-FILE...]        (default: all files of tests/e2e)
-# E2E_JOBS files run in parallel, because most tests wait more than they compute. The output of a
-# file is printed when it has ended; that of a single file immediately.
+# Files run in parallel. The output of a file is printed when it has ended; that of a single file
+# immediately.
 # BUILD, COFRE and COFRECTL as everywhere. ETCD, ETCDCTL34, ETCDCTL37 and ETCDUTL may name etcd's
 # programs; else they are found or built by peers.sh. PEERS=0 builds no other project's programs.
 # TAGS="a b" runs only the tests that have one of these tags, and WITHOUT_TAGS="a b" only those
@@ -17,7 +17,7 @@ BUILD=${BUILD:-$here/build}
     echo "e2e: $COFRE or $COFRECTL is missing: run make first" >&2
     exit 1
 }
-: "${PEERS:=1}" "${TAGS:=}" "${WITHOUT_TAGS:=}" "${E2E_JOBS:=$((4 * $(nproc)))}"
+: "${PEERS:=1}" "${TAGS:=}" "${WITHOUT_TAGS:=}"
 "$here/deploy/deps.sh" test || true
 [[ $PEERS == 0 ]] || "$here/deploy/deps.sh" proof || true
 command -v bats >/dev/null || {
@@ -79,25 +79,22 @@ export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
 # The default level of xz takes ten seconds for each package that a test makes.
 export DPKG_DEB_COMPRESSOR_LEVEL=0
 
-# The longest files start first, so that the groups end at about the same time.
-LONGEST=(checkout/{systems,release} hosts/hostip_{guides,clients} compatibility/{mixed,upgrade,upgrade_history}
-    containers/{heal,service,walkthrough} cluster/{branches,restores,left_behind,members,catchup,history,findings}
-    cofrectl/compare standby/{members,guide}
-    console/{pages,status} hosts/{operations,production} witness/faults chart/{values,pods} takeover/basic
-    containers/{compose_tls,compose,image} backup/restore gateway/json)
+FILES_PER_CORE_MIN=2 FILES_PER_CORE_MAX=6 SPARE_PERCENT=30
+cores=$(nproc)
+
+# The longest files start first, so that all end at about the same time.
+LONGEST=(checkout/{systems,release} hosts/{production,hostip_guides,hostip_clients} containers/heal
+    compatibility/mixed cluster/branches chart/pods takeover/basic standby/{members,guide}
+    containers/{service,walkthrough,profiles,compose_tls,compose,image} hosts/{operations,separate,package}
+    cluster/{left_behind,members,catchup,recover,history,findings,restores,slow} witness/{faults,storages,pair}
+    backup/{restore,histories,faults,follow} repair/{lost_log,salvage,corruption,damaged_store,disk_error}
+    compatibility/{upgrade_previous,upgrade,upgrade_history,upgrade_epochs} timeline/past tls/members
+    users/{tenants,basic} cofrectl/compare console/{pages,status} chart/values gateway/json)
 
 # bats takes the union of several filters, and the intersection of the tags in one.
 filters=() without=${WITHOUT_TAGS:+!${WITHOUT_TAGS// /,!}}
 for tag in $TAGS; do filters+=(--filter-tags "$tag${without:+,$without}"); done
 [[ -n $TAGS || -z $without ]] || filters=(--filter-tags "$without")
-
-# Removes the first file from the queue and prints it; fails if the queue is empty.
-next_file() {
-    (
-        flock 9
-        head -n1 "$work/queue" | grep . && sed -i 1d "$work/queue"
-    ) 9>"$work/lock"
-}
 
 # Files on which the result of every test depends.
 COMMON=("$COFRE" "$COFRECTL" "$here"/{compose.yml,deploy,helm,tests/lib}
@@ -113,33 +110,49 @@ run_file() {
     fi
 }
 
-# Runs files of the queue until it is empty.
-run_group() { # NUMBER
-    local file TIMEFORMAT='%0R s (processor: %0U s user, %0S s system)'
-    while file=$(next_file); do
-        { time run_file "$file" >"$work/group-$1" 2>&1; } 2>"$work/time-$1"
-        (
-            flock 9
-            {
-                echo "# ${file##*e2e/}: $(<"$work/time-$1")"
-                cat "$work/group-$1"
-            } | tee -a "$work/log"
-        ) 9>"$work/output"
+# Runs a file, and prints its output in one piece.
+run_and_report() { # FILE
+    local output=$work/output-$BASHPID TIMEFORMAT='%0R s (processor: %0U s user, %0S s system)'
+    { time run_file "$1" >"$output" 2>&1; } 2>"$output.time"
+    (
+        flock 9
+        { echo "# ${1##*e2e/}: $(<"$output.time")" && cat "$output"; } | tee -a "$work/log"
+    ) 9>"$work/lock"
+}
+
+# Measures for a second, and succeeds if the processors had time to spare. The time of suites that
+# run at a lower priority counts as spare.
+has_spare_time() {
+    local before after
+    read -ra before </proc/stat
+    sleep 1
+    read -ra after </proc/stat
+    # Fields 2 and 4 are nice and idle, in hundredths of a second.
+    ((after[2] + after[4] - before[2] - before[4] > SPARE_PERCENT * cores))
+}
+
+# Most tests wait more than they compute, so several files run at once. Too many would take longer,
+# because their servers, writers and health checks use processor time as long as they run.
+wait_for_turn() {
+    local running
+    while jobs -rp >"$work/running" && mapfile -t running <"$work/running" &&
+        ((${#running[@]} >= FILES_PER_CORE_MIN * cores)); do
+        ! has_spare_time || ((${#running[@]} >= FILES_PER_CORE_MAX * cores)) || break
     done
 }
 
-run_groups() {
-    local name group
+run_files() {
+    local name queue
     for name in "${LONGEST[@]}"; do
         printf '%s\n' "$@" | grep "/$name\.bats$" || true
     done >"$work/longest"
-    printf '%s\n' "$@" | grep -vxFf "$work/longest" | cat "$work/longest" - \
-        >"$work/queue"
+    mapfile -t queue < <(printf '%s\n' "$@" | grep -vxFf "$work/longest" | cat "$work/longest" -)
     # With job control, because background processes would otherwise ignore SIGINT, which some
     # tests send.
     set -m
-    for ((group = 1; group <= E2E_JOBS; group++)); do
-        run_group "$group" &
+    for name in "${queue[@]}"; do
+        wait_for_turn
+        run_and_report "$name" &
     done
     wait
 }
@@ -152,7 +165,7 @@ fi
 if [[ $# == 1 ]]; then
     run_file "$1" | tee "$work/log"
 else
-    run_groups "$@"
+    run_files "$@"
 fi
 passed=$(grep -c '^ok ' "$work/log" || true)
 skipped=$(grep -c '^ok .*# skip' "$work/log" || true)

@@ -11,11 +11,10 @@ pause() {
     fi
 }
 
-# wait_for SECONDS COMMAND...: runs COMMAND until it succeeds, with pauses of WAIT_PAUSE_S
-# seconds. After 3 seconds the pauses are twice as long, or as long as an attempt, so that waiting
-# does not slow down a busy machine further. SECONDS must be enough on an idle machine; the
-# function waits up to four times as long, and at least a minute, for a busy one. Prints the end
-# of the last attempt's output if none succeeds.
+# wait_for SECONDS COMMAND...: runs COMMAND until it succeeds, with pauses that grow from
+# WAIT_PAUSE_S seconds to four times that, so that long waits take little processor time. SECONDS
+# must be enough on an idle machine; the function waits up to four times as long, and at least a
+# minute, for a busy one. Prints the end of the last attempt's output if none succeeds.
 wait_for() {
     within $(($1 < 15 ? 15 : $1)) "${@:2}"
 }
@@ -24,7 +23,7 @@ wait_for() {
 # that limit a duration.
 within() {
     local began_us=${EPOCHREALTIME/./} limit_us=$(($1 * 4000000)) last_words -
-    local tried_us pause_us pause_s base_us
+    local pause_us pause_s base_us
     printf -v base_us %.0f "${WAIT_PAUSE_S:-0.2}e6"
     # bats records a stack trace before each command of a function, which takes longer than
     # most commands. Failed attempts need none.
@@ -33,19 +32,16 @@ within() {
     last_words=${BATS_RUN_TMPDIR:+$BATS_RUN_TMPDIR/attempt.$BASHPID.${#FUNCNAME[@]}}
     last_words=${last_words:-$(mktemp)}
     shift
-    until tried_us=${EPOCHREALTIME/./} && "$@" >"$last_words" 2>&1; do
+    until "$@" >"$last_words" 2>&1; do
         if ((${EPOCHREALTIME/./} - began_us > limit_us)); then
             echo "waited in vain for: $*" >&2
             tail -n 5 "$last_words" | cut -c1-500 >&2
             rm "$last_words"
             return 1
         fi
-        pause_us=$base_us
-        if ((tried_us - began_us > 3000000 && base_us > 0)); then
-            pause_us=$((${EPOCHREALTIME/./} - tried_us))
-            ((pause_us < 2000000)) || pause_us=2000000
-            ((pause_us > 2 * base_us)) || pause_us=$((2 * base_us))
-        fi
+        pause_us=$(((${EPOCHREALTIME/./} - began_us) / 2))
+        ((pause_us > base_us)) || pause_us=$base_us
+        ((pause_us < 4 * base_us)) || pause_us=$((4 * base_us))
         printf -v pause_s %.3f "${pause_us}e-6"
         pause "$pause_s"
     done
