@@ -8,7 +8,7 @@ n=0
 # shellcheck source=tests/lib/conditions.bash
 . "${0%/*}/../lib/conditions.bash"
 trap 'exit 0' TERM
-while pause 0.1; do
+while pause 0.05; do
     n=$((n + 1))
     if "$client" --endpoints="$endpoints" --command-timeout=1s \
         put "$prefix$n" "$n" >/dev/null 2>&1; then

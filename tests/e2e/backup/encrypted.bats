@@ -101,6 +101,7 @@ has_state() { # VALUE
     is 2 "$(grep -c ^Proved <<<"$output")"
 }
 
+# bats test_tags=access
 @test "a stream to S3" {
     mock_start
     ctl backup save s3://bucket/cofre --stream --compress --encrypt-to "$PUBLIC"

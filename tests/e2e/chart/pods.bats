@@ -244,6 +244,7 @@ was_asked() { # COUNT
 }
 
 # Without a security context the node's log belongs to root.
+# bats test_tags=safety
 @test "a preStop hook without write access to the node's log still works" {
     render_pod replicas=1
     pods_ask

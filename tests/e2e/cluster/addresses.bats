@@ -114,6 +114,7 @@ rejects_plaintext() { # member
     ! curl -sf -m 5 "http://127.0.0.1:$(<"$DIR/$1.peer")/version"
 }
 
+# bats test_tags=access
 @test "all hosts get new addresses and TLS in one restart" {
     local i
     cluster_init 3 --initial-cluster-state auto

@@ -217,6 +217,7 @@ sent_at_least() { # member count
     [ "$(store_bytes "$lead")" -lt $((before + (100 << 20))) ]
 }
 
+# bats test_tags=access
 @test "a follower that lags erases a deleted value when it is defragmented" {
     local lead member secret=k3Jq9xWm2Zp7 store defrag i
     cluster_init 3

@@ -40,6 +40,7 @@ is_applied_once() {
     is_applied_once
 }
 
+# bats test_tags=safety
 @test "the same with an etcd as the leader" {
     [ -n "${ETCD:-}" ] || skip "no stock etcd"
     cluster_init 3

@@ -96,6 +96,7 @@ teardown() {
     wait_for 5 is_leader 4
 }
 
+# bats test_tags=safety
 @test "rejected changes leave the member list unchanged" {
     local before id1 id2
     start_cluster 3

@@ -114,6 +114,7 @@ names_readyz() {
     has "$(ctl_on 1 --user root:r --dial-timeout 1s --command-timeout 1s endpoint health --cluster 2>&1)" /readyz
 }
 
+# bats test_tags=access
 @test "connections are listed with their users, with and without I/O threads" {
     local i
     cluster_init 2

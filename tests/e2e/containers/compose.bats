@@ -219,12 +219,13 @@ has_lost() { # number of-number
 @test "all containers killed at once come back with what they had" {
     local i
     wait_for 10 ctl put /killed 1
-    single_puts /kept/ 30
+    # More entries than lie between two snapshots.
+    single_puts /kept/ 120
     for i in 1 2 3; do container "$i"; done | xargs docker kill
     compose up -d --no-build
     for i in 1 2 3; do wait_for 20 node_healthy "$i"; done
     is 1 "$(ctl get /killed --print-value-only)"
-    is 30 "$(ctl get /kept/ --prefix --keys-only | grep -c .)"
+    is 120 "$(ctl get /kept/ --prefix --keys-only | grep -c .)"
 }
 
 # bats test_tags=first,safety

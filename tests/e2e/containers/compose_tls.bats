@@ -182,6 +182,7 @@ served() { # FILE: what etcd shows its clients
         --cacert ca.pem put /x 1)"
 }
 
+# bats test_tags=safety
 @test "tls.yml: a running cluster of compose.yml changes to TLS and back, with its data and backups" {
     export COMPOSE_PROJECT_NAME=$TAG-added FILE=../compose.yml
     export COMPOSE_PROFILES=backup BACKUP_PROVE=false

@@ -115,6 +115,7 @@ has_another_process() { # NUMBER PROCESS
     has "$(chroot "$at/root" cofrectl version)" "cofrectl version"
 }
 
+# bats test_tags=access
 @test "an upgrade restarts a node that waits, and the policy may forbid it" {
     local before
     install_package 1

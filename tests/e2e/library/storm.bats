@@ -1,7 +1,7 @@
 #!/usr/bin/env bats
 # Programs with the client library, in C and in Python, while the servers of their
 # cluster restart one after the other, and a proxy under some of their watches.
-# `make storm RESTARTS=1000` runs only this test.
+# `make storm RESTARTS=1000` runs only this file.
 load ../helper
 load ../proxy
 
@@ -59,10 +59,8 @@ storm() { # RESTARTS
     done
 }
 
-# bats test_tags=first
-@test "restarts under watches, views, leases and locks" {
-    local program restarts=${RESTARTS:-30}
-    [ -n "${RESTARTS:-}" ] || [ -z "${FIRST:-}" ] || restarts=3
+programs_survive() { # RESTARTS
+    local program restarts=$1
     compile_there storm "$ROOT/tests/library/storm.c"
     compile_there now "$ROOT/tests/library/now.c"
     cluster_start
@@ -86,4 +84,13 @@ storm() { # RESTARTS
         # The log has no other line.
         is 1 "$(wc -l <"$DIR/$program.log")"
     done
+}
+
+# bats test_tags=first
+@test "each member restarts under watches, views, leases and locks" {
+    programs_survive 3
+}
+
+@test "many restarts, including of all members at once" {
+    programs_survive "${RESTARTS:-30}"
 }

@@ -145,6 +145,7 @@ changes() { # CLIENT
     is "$before" "$(md5sum "$DIR/made/fixtures/proxy/cert.pem")"
 }
 
+# bats test_tags=access
 @test "versions and ciphers of the listener" {
     cluster_start
     proxy_start proxy --cert-file server.pem --key-file server.key \

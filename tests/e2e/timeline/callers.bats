@@ -46,6 +46,7 @@ put_by_curl() { # FROM KEY VALUE [ARG...]: through member 1
         >/dev/null
 }
 
+# bats test_tags=access
 @test "each change has the user and the address, from the member that recorded them" {
     cluster_init 3 --bcrypt-cost 4
     cluster_start

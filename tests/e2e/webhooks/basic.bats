@@ -75,6 +75,7 @@ state_has() { # TEXT
     refused 'hook "late" does not exist' ctl hook remove late
 }
 
+# bats test_tags=access
 @test "a hook is changed in place, and its backlog is split for a target with a limit" {
     run ctl --debug hook add --name moved moved/ "$(target moved)" --header 'Authorization: Bearer old'
     is 0 "$status"
