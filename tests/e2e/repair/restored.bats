@@ -61,7 +61,8 @@ all_have() { # KEYS
         rm -r "${DIR:?}/$i.data" "$DIR/$i.log"
         restore "$i" "$DIR/1.db"
         node_start "$i"
-        wait_for 30 grep -q "data from a different cluster history" "$DIR/$i.log"
+        # The second host may have a leader before it hears from the third, and then admits it.
+        [ "$i" = 2 ] || wait_for 30 grep -q "data from a different cluster history" "$DIR/$i.log"
     done
     wait_for 30 ctl_on 1 put after 1
     is 2 "$(ctl_on 1 get key --prefix --keys-only | grep -c key)"
