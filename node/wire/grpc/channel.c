@@ -17,6 +17,20 @@ static void grpc_link_retire(struct grpc_link *k)
     }
 }
 
+static void grpc_channel_fail_waiting(struct grpc_channel *ch, int err);
+
+/* Closes a connection. If the server has not accepted it yet, the calls that
+ * wait for it fail with `err`, because they have no stream that would end. */
+static void grpc_link_close(struct grpc_link *k, bool is_graceful, int err)
+{
+    struct grpc_channel *waiting = k->greeting ? k->channel : NULL;
+    grpc_link_retire(k);
+    conn_close(k->conn, is_graceful);
+    if (waiting) {
+        grpc_channel_fail_waiting(waiting, err);
+    }
+}
+
 /* ---- events ---- */
 
 static void grpc_channel_on_output(void *ctx)
@@ -31,7 +45,12 @@ static void grpc_channel_on_ping(void *ctx, bool is_ack)
 
 static void grpc_channel_on_goaway(void *ctx, uint32_t code, struct slice debug)
 {
-    grpc_link_retire(ctx);
+    struct grpc_link *k = ctx;
+    if (k->greeting) {
+        k->is_rejected = true;
+    } else {
+        grpc_link_retire(k);
+    }
 }
 
 static const struct h2_events events = {
@@ -64,9 +83,8 @@ static void grpc_channel_on_data(void *ctx, struct slice data)
 {
     struct grpc_link *k = ctx;
     grpc_keepalive_on_data(k);
-    if (h2_conn_recv(k->h2, data) != 0) {
-        grpc_link_retire(k);
-        conn_close(k->conn, true);
+    if (h2_conn_recv(k->h2, data) != 0 || k->is_rejected) {
+        grpc_link_close(k, true, ERR_CLOSED);
     } else if (k->greeting) {
         timer_free(k->greeting);
         k->greeting = NULL;
@@ -151,19 +169,12 @@ static const struct conn_handler handler = {.on_data = grpc_channel_on_data,
  * backlog of connections. */
 static void grpc_channel_on_silence(void *ctx)
 {
-    struct grpc_link *k = ctx;
-    struct grpc_channel *ch = k->channel;
-    grpc_link_retire(k);
-    conn_close(k->conn, false);
-    if (ch) {
-        grpc_channel_fail_waiting(ch, ERR_TIMEOUT);
-    }
+    grpc_link_abort(ctx);
 }
 
 void grpc_link_abort(struct grpc_link *k)
 {
-    grpc_link_retire(k);
-    conn_close(k->conn, false);
+    grpc_link_close(k, false, ERR_TIMEOUT);
 }
 
 static void grpc_channel_on_dialed(void *ctx, struct conn *conn, int err)

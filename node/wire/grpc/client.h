@@ -17,6 +17,7 @@ struct grpc_link {
     /* Limits the wait for the server's SETTINGS; NULL: received, calls may be
      * sent. */
     struct timer *greeting;
+    bool is_rejected; /* a GOAWAY has arrived together with the SETTINGS */
     /* Fields of keepalive.c; `probe` is NULL without keepalive. */
     struct timer *probe;
     uint64_t last_read_ms;
@@ -83,7 +84,8 @@ void grpc_client_open(struct grpc_client_call *c);
 /* Calls on_status, once; the call may be freed afterwards. */
 void grpc_client_report(struct grpc_client_call *c, enum grpc_end end,
                         enum grpc_code code, const char *text);
-/* Closes the connection immediately; its calls end with GRPC_LOST. */
+/* Closes the connection immediately; its open calls end with GRPC_LOST, and
+ * those that wait for it with GRPC_NEVER_SENT. */
 void grpc_link_abort(struct grpc_link *k);
 void grpc_keepalive_begin(struct grpc_link *k, const struct grpc_channel *ch);
 /* Call it when bytes are received. */

@@ -1,6 +1,8 @@
 /* The gRPC client with cofre's gRPC server, over sockets. */
 #include "harness.h"
 
+#include <netinet/in.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/admission/memory.h"
@@ -390,6 +392,33 @@ static void silence_is_noticed(void **state)
     grpc_channel_free(ch);
 }
 
+/* A server that is stopping may send both frames before the client reads. */
+static void a_goaway_with_the_settings_fails_waiting_calls(void **state)
+{
+    static const char frames[] = "\0\0\0\4\0\0\0\0\0"
+                                 "\0\0\10\7\0\0\0\0\0\0\0\0\0\0\0\0\0";
+    struct fixture *f = *state;
+    struct sockaddr_in at = {.sin_family = AF_INET,
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof at;
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), fd = -1;
+    assert_int_equal(bind(listener, (struct sockaddr *)&at, size), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&at, &size), 0);
+    struct net_address to = {.host = "127.0.0.1", .port = ntohs(at.sin_port)};
+    struct grpc_channel *ch = grpc_channel_new(f->loop, &to, HANG_MS);
+    struct answer a = fresh(f);
+    ask(ch, "/t.T/Echo", &a, "x");
+    WAIT_FOR(f, fd >= 0 || (fd = accept(listener, NULL, NULL)) >= 0);
+    assert_int_equal(write(fd, frames, sizeof frames - 1), sizeof frames - 1);
+    WAIT_FOR(f, a.statuses);
+    assert_int_equal(a.code, GRPC_UNAVAILABLE);
+    assert_int_equal(a.end, GRPC_NEVER_SENT);
+    grpc_channel_free(ch);
+    close(fd);
+    close(listener);
+}
+
 enum { SHARED_COUNT = 20 };
 
 static void send_each_twice(struct grpc_call *c, struct slice m)
@@ -608,6 +637,7 @@ int main(void)
         TEST(tells_how_a_call_behind_a_proxy_ended),
         TEST(freeing_tells_what_is_open),
         TEST(silence_is_noticed),
+        TEST(a_goaway_with_the_settings_fails_waiting_calls),
         TEST(long_deadlines),
         TEST(shared_answers_do_not_wait_for_their_own_memory),
         TEST(a_shared_answer_counts_until_its_last_reader_has_it),
