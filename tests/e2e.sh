@@ -79,7 +79,7 @@ export BUILD COFRE COFRECTL ETCD ETCDCTL34 ETCDCTL37 ETCDUTL
 # The default level of xz takes ten seconds for each package that a test makes.
 export DPKG_DEB_COMPRESSOR_LEVEL=0
 
-FILES_PER_CORE_MIN=2 FILES_PER_CORE_MAX=6 SPARE_PERCENT=30
+FILES_PER_CORE_MIN=2 FILES_PER_CORE_MAX=6 SPARE_PERCENT=20
 cores=$(nproc)
 
 # The longest files start first, so that all end at about the same time.
@@ -120,15 +120,14 @@ run_and_report() { # FILE
     ) 9>"$work/lock"
 }
 
-# Measures for a second, and succeeds if the processors had time to spare. The time of suites that
-# run at a lower priority counts as spare.
+# Measures for a second, and succeeds if the processors had time to spare.
 has_spare_time() {
     local before after
     read -ra before </proc/stat
     sleep 1
     read -ra after </proc/stat
-    # Fields 2 and 4 are nice and idle, in hundredths of a second.
-    ((after[2] + after[4] - before[2] - before[4] > SPARE_PERCENT * cores))
+    # Field 4 is the idle time, in hundredths of a second.
+    ((after[4] - before[4] > SPARE_PERCENT * cores))
 }
 
 # Most tests wait more than they compute, so several files run at once. Too many would take longer,

@@ -30,25 +30,19 @@ with_new_seeds() { # COMMAND...
     part "$@"
 }
 
-# Suites that only compute call this, so that they use the time that the other suites leave.
-be_nice() {
-    renice -n 10 -p "$BASHPID" >/dev/null
-}
-
 # ---- make test
 
-suite_lint() { be_nice && tests/lint.sh; }
-suite_unit() { be_nice && ETCDUTL=$(tests/lib/peers.sh etcdutl) make -s unit; }
-suite_parsers() { be_nice && make -s parsers; }
-suite_sim() { be_nice && make -s sim RUNS="${SIM_RUNS:-300}" SEED=1; }
+suite_lint() { tests/lint.sh; }
+suite_unit() { ETCDUTL=$(tests/lib/peers.sh etcdutl) make -s unit; }
+suite_parsers() { make -s parsers; }
+suite_sim() { make -s sim RUNS="${SIM_RUNS:-300}" SEED=1; }
 suite_life() {
-    be_nice
     part "$BUILD/life.rel" --runs 100
     part "$BUILD/life.rel" --runs 100 --from 40000000
     part "$BUILD/life.rel" --runs 50 --from 50000000
     total
 }
-suite_flips() { be_nice && make -s flips; }
+suite_flips() { make -s flips; }
 suite_conformance() { DIRECT=1 tests/conformance/conformance.sh; }
 suite_e2e() { TAGS=first tests/e2e.sh "${e2e_files[@]}"; }
 suite_e2e-changed() {
@@ -61,10 +55,9 @@ suite_version() { tests/version.sh; }
 suite_test() { make -s test; }
 suite_e2e-gate() { TAGS='safety access' WITHOUT_TAGS=first tests/e2e.sh; }
 suite_tls() { make -s tls; }
-suite_regressions() { be_nice && make -s regressions; }
+suite_regressions() { make -s regressions; }
 suite_new-seeds() {
     local kind
-    be_nice
     with_new_seeds "$BUILD/sim.rel" --runs 200 --from "$(new_seed "${EPOCHSECONDS}000000")"
     for kind in "${LIFE_KINDS[@]}"; do
         with_new_seeds "$BUILD/life.rel" --runs 50 --from "$(new_seed "$kind")"
@@ -77,15 +70,14 @@ suite_new-seeds() {
 suite_e2e-long() { WITHOUT_TAGS='first safety access' tests/e2e.sh "${e2e_files[@]}"; }
 suite_more-seeds() {
     local kind
-    be_nice
     with_new_seeds make -s sim RUNS=300 SEED="$(new_seed "${EPOCHSECONDS}000000")"
     for kind in "${LIFE_KINDS[@]}"; do
         with_new_seeds make -s life RUNS=100 SEED="$(new_seed "$kind")"
     done
     total
 }
-suite_sim-bugs() { be_nice && make -s sim-bugs; }
-suite_model() { be_nice && make -s model; }
+suite_sim-bugs() { make -s sim-bugs; }
+suite_model() { make -s model; }
 suite_fuzz() { make -s fuzz; }
 suite_crash() { make -s crash FAULTS=200; }
 suite_instructions() { make -s instructions; }
