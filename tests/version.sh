@@ -17,10 +17,12 @@ has_product_changed() { # COMMIT
 }
 
 # Prints the newest commit that this checkout has received from the main branch: the one that it
-# shares with origin, or without a remote, the one at which it was created.
+# shares with origin, or without a remote, the one at which it was created. A checkout of
+# a single commit, without a branch, has no commits of its own.
 received_commit() {
     git merge-base HEAD origin/main 2>/dev/null ||
-        git reflog show --format=%H main -- 2>/dev/null | tail -n 1
+        git reflog show --format=%H main -- 2>/dev/null | tail -n 1 | grep . ||
+        git symbolic-ref -q HEAD >/dev/null || git rev-parse HEAD
 }
 
 # Each check prints what is wrong, and nothing if it passes.

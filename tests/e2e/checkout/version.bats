@@ -81,6 +81,9 @@ setup() {
     cp tests/previous_release.txt ../single/tests/
     cd ../single
     fails_with "cannot tell what has been released"
+    git checkout -q --detach
+    tests/version.sh
+    git checkout -q feature
     git fetch -q origin main:refs/remotes/origin/main
     tests/version.sh
 }
