@@ -112,6 +112,9 @@ static void interrupted_writes_go_on(void **state)
     const struct itimerval often = {{0, 1000}, {0, 1000}}, never = {0};
     struct sigaction action = {.sa_handler = interrupt}, old;
     assert_int_equal(pipe(pipe_ends), 0);
+    /* On a busy machine, signals may follow each other without a write in
+     * between, and the handler must not wait for one. */
+    assert_int_equal(fcntl(pipe_ends[0], F_SETFL, O_NONBLOCK), 0);
     assert_true(fcntl(pipe_ends[1], F_SETPIPE_SZ, 4096) >= 4096);
     assert_int_equal(sigaction(SIGALRM, &action, &old), 0);
     assert_int_equal(setitimer(ITIMER_REAL, &often, NULL), 0);
