@@ -119,9 +119,9 @@ web() { # PATH CURL-OPTION...: at the proxy
     [ "$status" != 0 ]
     run curl -fsS --max-time 60 "http://$(address proxy)/health"
     [ "$status" != 0 ]
-    has "$(<"$DIR/proxy.log")" revoked
-    has "$(<"$DIR/proxy.log")" "did not return a certificate"
-    has "$(<"$DIR/proxy.log")" "does not speak TLS"
+    wait_for 10 grep revoked "$DIR/proxy.log"
+    wait_for 10 grep "did not return a certificate" "$DIR/proxy.log"
+    wait_for 10 grep "does not speak TLS" "$DIR/proxy.log"
 }
 
 changes() { # CLIENT

@@ -74,7 +74,7 @@ tells() {
     has "$(web "$URL/metrics")" etcd_server_has_leader
     run curl -fsS --max-time 60 "http://${URL#https://}/health"
     [ "$status" != 0 ]
-    has "$(cat "$DIR/1.log")" "the remote side does not speak TLS"
+    wait_for 10 grep "the remote side does not speak TLS" "$DIR/1.log"
     # Several megabytes, and a stream that stays open for a while.
     head -c 900000 /dev/urandom | base64 -w0 >"$DIR/large"
     ours --cacert ca.pem put large <"$DIR/large"
@@ -210,8 +210,8 @@ public_ca_at() {
         [ "$status" != 0 ]
     done
     tells "the remote side requires a client certificate" --cacert ca.pem
-    has "$(cat "$DIR/1.log")" "peer did not return a certificate"
-    has "$(cat "$DIR/1.log")" "certificate has expired"
+    wait_for 10 grep "peer did not return a certificate" "$DIR/1.log"
+    wait_for 10 grep "certificate has expired" "$DIR/1.log"
 }
 
 # bats test_tags=access
