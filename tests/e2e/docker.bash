@@ -27,6 +27,19 @@ name_project() {
     COFRE_PORT2=$(free_port)
     COFRE_PORT3=$(free_port)
     export COFRE_PORT1 COFRE_PORT2 COFRE_PORT3
+    # For ctl, ctl_on and node_healthy.
+    echo "$COFRE_PORT1" >"$DIR/1.client"
+    echo "$COFRE_PORT2" >"$DIR/2.client"
+    echo "$COFRE_PORT3" >"$DIR/3.client"
+    seq 3 >"$DIR/set"
+}
+
+# For setup_file, after build_image: writes $DIR/unchecked.yml, a Compose file that turns off the
+# health checks of these services. Each check is a `docker exec`.
+without_health_checks() { # SERVICE...
+    [ -n "${TAG:-}" ] || return 0
+    echo services: >"$DIR/unchecked.yml"
+    printf '  %s: { healthcheck: { disable: true } }\n' "$@" >>"$DIR/unchecked.yml"
 }
 
 need_compose() {

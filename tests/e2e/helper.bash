@@ -39,8 +39,10 @@ once() {
 # ---- a cluster of processes
 
 # cluster_init N [FLAG...]: writes the files of N members to $DIR, without starting them.
+# $DIR/set lists the numbers of the current members.
 cluster_init() {
-    local n=$1 i list=
+    local n=$1 i list='' -
+    set +T # bats would record a stack trace before each command
     shift
     DIR=$(mktemp -d "$BATS_FILE_TMPDIR/cluster.XXXXXX")
     export DIR
@@ -48,8 +50,8 @@ cluster_init() {
         free_port >"$DIR/$i.client"
         free_port >"$DIR/$i.peer"
         list+=,m$i=$(peer_url "$i")
+        echo "$i" >>"$DIR/set"
     done
-    echo "$n" >"$DIR/count"
     echo "${list#,}" >"$DIR/initial"
     echo "e2e-${DIR##*.}" >"$DIR/token"
     printf '%s\n' "$@" >"$DIR/flags"
@@ -59,17 +61,18 @@ cluster_init() {
 # ADAPTIVE=1 its timeouts are fixed: with the shortest ones, the first stall on a busy
 # machine would cause an election.
 node_start() {
-    local i=$1 flags
+    local i=$1 flags peer
     shift
-    mapfile -t flags < <(sed '/^$/d' "$DIR/flags")
+    peer=$(peer_url "$i")
+    mapfile -t flags <"$DIR/flags"
+    [ -n "${flags[*]}" ] || flags=()
     [ -n "${ADAPTIVE:-}" ] || flags=(--election-timeout 1000 "${flags[@]}")
     # Members with an even number run with I/O threads, so that both modes are tested.
     ETCD_IO_THREADS=${ETCD_IO_THREADS:-$((2 - i % 2))} \
         "$COFRE" --name "m$i" --data-dir "$DIR/$i.data" \
         --listen-client-urls "http://127.0.0.1:$(<"$DIR/$i.client")" \
         --advertise-client-urls "http://127.0.0.1:$(<"$DIR/$i.client")" \
-        --listen-peer-urls "$(peer_url "$i")" \
-        --initial-advertise-peer-urls "$(peer_url "$i")" \
+        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
         --initial-cluster "$(<"$DIR/initial")" \
         --initial-cluster-token "$(<"$DIR/token")" \
         --initial-cluster-state new "${flags[@]}" "$@" \
@@ -103,9 +106,7 @@ use_slow_disks() {
 }
 
 members() {
-    local number count
-    count=$(<"$DIR/count")
-    for ((number = 1; number <= count; number++)); do echo "$number"; done
+    echo "$(<"$DIR/set")"
 }
 
 cluster_start() {
@@ -128,9 +129,15 @@ peer_url() {
     echo "${PEER_SCHEME:-http}://127.0.0.1:$(<"$DIR/$1.peer")"
 }
 
-# Whether the member answers a linearizable read, which /health performs.
+# Whether the member answers a linearizable read, which /health performs. Starting curl would
+# take several times as long as the request.
 node_healthy() {
-    [[ $(curl -sf --max-time 2 "$(node_url "$1")/health") == *'"true"'* ]]
+    local response=''
+    {
+        # In a subshell, which SIGPIPE may end.
+        (printf 'GET /health HTTP/1.0\r\n\r\n' >&7) && read -rd '' -t 2 -u 7 response
+    } 2>/dev/null 7<>"/dev/tcp/127.0.0.1/$(<"$DIR/$1.client")" || true
+    [[ $response == HTTP/1.?\ 200*'"true"'* ]]
 }
 
 # Whether any thread of the process runs. The first thread may be a zombie while others
@@ -217,18 +224,26 @@ show_logs() {
 
 # ---- clients
 
+# Sets $addresses to the endpoints of all members, without the cost of a subshell.
+find_endpoints() {
+    local i
+    addresses=
+    for i in $(<"$DIR/set"); do addresses+=${addresses:+,}127.0.0.1:$(<"$DIR/$i.client"); done
+}
+
 endpoints() {
-    local i list=
-    for i in $(members); do list+=,127.0.0.1:$(<"$DIR/$i.client"); done
-    echo "${list#,}"
+    local addresses
+    find_endpoints
+    echo "$addresses"
 }
 
 # ctl ARG...: runs cofrectl with the endpoints of all members; ctl_on I ARG...: with the
 # endpoint of member I.
 ctl() {
-    local -
-    set +T # bats would record a stack trace before each command of endpoints
-    "$COFRECTL" --endpoints="$(endpoints)" "$@"
+    local addresses -
+    set +T # bats would record a stack trace before each command of find_endpoints
+    find_endpoints
+    "$COFRECTL" --endpoints="$addresses" "$@"
 }
 
 ctl_on() {

@@ -1,9 +1,5 @@
-# Functions for clusters with changing members. $DIR/set lists the current members. $DIR/I.as
-# contains the program of member I; without this file it is cofre.
-
-members() {
-    echo "$(<"$DIR/set")"
-}
+# Functions for clusters with changing members. $DIR/I.as contains the program of member I;
+# without this file it is cofre.
 
 run_member() { # I FLAG...
     local i=$1 program=$COFRE
@@ -15,7 +11,6 @@ run_member() { # I FLAG...
 start_cluster() {
     local i
     cluster_init "$@"
-    seq 1 "$1" >"$DIR/set"
     [ -z "${PROGRAM:-}" ] ||
         for i in $(members); do echo "$PROGRAM" >"$DIR/$i.as"; done
     for i in $(members); do run_member "$i"; done

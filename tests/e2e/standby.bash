@@ -7,7 +7,7 @@ sites_init() { # MAIN STANDBYS [FLAG...]
 }
 
 main_site() { seq "$MAIN"; }
-second_site() { seq $((MAIN + 1)) "$(<"$DIR/count")"; }
+second_site() { sed "1,${MAIN}d" "$DIR/set"; }
 
 site_of() { # MEMBER
     if (($1 <= MAIN)); then main_site; else second_site; fi

@@ -6,7 +6,7 @@ writer_start() {
         n=0
         # The pause and the absence of bats' stack traces leave processor time to the servers.
         trap - DEBUG
-        while pause 0.03 && [ ! -e "$DIR/stop" ]; do
+        while pause 0.05 && [ ! -e "$DIR/stop" ]; do
             n=$((n + 1))
             if ctl --command-timeout=3s put "/w/$n" "$n" >/dev/null 2>&1; then
                 echo "$n" >>"$DIR/acked"

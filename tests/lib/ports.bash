@@ -1,7 +1,8 @@
 # Functions that choose free TCP ports, for scripts that start servers.
 port_is_free() {
-    ! grep -qsi "$(printf ':%04X [0-9A-F]*:0000 0A' "$1")" \
-        /proc/net/tcp /proc/net/tcp6
+    local listener
+    printf -v listener ':%04X [0-9A-F]*:0000 0A' "$1"
+    ! grep -qs "$listener" /proc/net/tcp /proc/net/tcp6
 }
 
 # Prints a free port between those that browsers block and the kernel's ephemeral ports. The

@@ -16,8 +16,8 @@ teardown() {
     cluster_stop
 }
 
-endpoints() {
-    echo "127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3"
+ctl() {
+    "$COFRECTL" --endpoints="127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3" "$@"
 }
 
 # bats test_tags=first

@@ -146,14 +146,9 @@ verify_acked() {
     lead=$(leader)
     # The client tries the suspended member first, which accepts the connection and
     # never answers.
-    endpoints() {
-        local i list
-        list=127.0.0.1:$(<"$DIR/$lead.client")
-        for i in $(members); do list+=,127.0.0.1:$(<"$DIR/$i.client"); done
-        echo "$list"
-    }
     node_signal "$lead" STOP
-    wait_for 10 ctl --command-timeout=3s put /while stopped
+    wait_for 10 "$COFRECTL" --endpoints="127.0.0.1:$(<"$DIR/$lead.client"),$(endpoints)" \
+        --command-timeout=3s put /while stopped
     node_signal "$lead" CONT
     wait_for 10 node_healthy "$lead"
     is stopped "$(ctl_on "$lead" get /while --print-value-only)"

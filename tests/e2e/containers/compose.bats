@@ -9,7 +9,7 @@ setup_file() {
     TAG=${DIR##*.}
     TAG=e2e${TAG,,}
     export DIR TAG
-    export COMPOSE_PROJECT_NAME=$TAG COFRE_IMAGE=cofre-e2e:$TAG
+    export COFRE_IMAGE=cofre-e2e:$TAG
     # A short log, so that a member that was disconnected needs a snapshot.
     cat >"$DIR/short.yml" <<'YML'
 services:
@@ -21,10 +21,7 @@ services:
   cofre3: *short
 YML
     export COMPOSE_FILE=$ROOT/compose.yml:$DIR/short.yml
-    COFRE_PORT1=$(free_port)
-    COFRE_PORT2=$(free_port)
-    COFRE_PORT3=$(free_port)
-    export COFRE_PORT1 COFRE_PORT2 COFRE_PORT3
+    name_project
     # `make up` also tags its image with the version.
     RELEASE=cofre:$(cat "$ROOT/VERSION")
     ! docker image inspect "$RELEASE" >/dev/null 2>&1 || RELEASE=
@@ -59,26 +56,6 @@ container() { # number
     container_of "cofre$1"
 }
 
-endpoints() {
-    echo "127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3"
-}
-
-port() {
-    local name=COFRE_PORT$1
-    echo "${!name}"
-}
-
-ctl_on() {
-    local i=$1
-    shift
-    "$COFRECTL" --endpoints="127.0.0.1:$(port "$i")" "$@"
-}
-
-node_healthy() {
-    curl -sf --max-time 2 "http://127.0.0.1:$(port "$1")/health" |
-        grep -q '"true"'
-}
-
 # Prints which of the members 1, 2 and 3 considers itself the leader.
 leader() {
     local i
@@ -106,9 +83,9 @@ has_key() { # number key value: by that node alone
     [ "$(inside "$1" get "$2" --consistency=s --print-value-only)" = "$3" ]
 }
 
-single_puts() { # prefix count
+single_puts() { # number prefix count
     local n
-    for ((n = 1; n <= $2; n++)); do ctl put "$1$n" "$n" >/dev/null; done
+    for ((n = 1; n <= $3; n++)); do ctl_on "$1" put "$2$n" "$n" >/dev/null; done
 }
 
 # bats test_tags=first
@@ -191,7 +168,7 @@ reconnect() { # number network
 has_lost() { # number of-number
     local id
     id=$(ctl_on "$1" member list | grep " cofre$2, " | cut -d, -f1)
-    curl -sf --max-time 2 "http://127.0.0.1:$(port "$1")/metrics" |
+    curl -sf --max-time 2 "$(node_url "$1")/metrics" |
         grep -q "^etcd_network_active_peers{.*Remote=\"$id\"} 0\$"
 }
 
@@ -204,10 +181,9 @@ has_lost() { # number of-number
     cut_off "$member"
     wait_for 10 ctl_on "$other" --command-timeout=1s put /trying 1
     wait_for 30 has_lost "$lead" "$member"
-    endpoints() { echo "127.0.0.1:$(port "$other")"; }
     # More entries than the log keeps for a slow follower (ten times the 20 above).
-    single_puts /many/ 350
-    ctl put /gone 2
+    single_puts "$other" /many/ 350
+    ctl_on "$other" put /gone 2
     reconnect "$member" "$net"
     wait_for 30 has_key "$member" /gone 2
     is 350 "$(inside "$member" get /many/ --prefix --keys-only \
@@ -220,7 +196,8 @@ has_lost() { # number of-number
     local i
     wait_for 10 ctl put /killed 1
     # More entries than lie between two snapshots.
-    single_puts /kept/ 120
+    wait_for 10 node_healthy 1
+    single_puts 1 /kept/ 120
     for i in 1 2 3; do container "$i"; done | xargs docker kill
     compose up -d --no-build
     for i in 1 2 3; do wait_for 20 node_healthy "$i"; done

@@ -8,6 +8,7 @@ load ../docker
 setup_file() {
     build_image
     name_project
+    without_health_checks cofre{1,2,3}
 }
 
 teardown_file() {
@@ -33,7 +34,7 @@ teardown() {
 }
 
 compose() {
-    $(compose_command) --project-directory "$ROOT" -f "$ROOT/compose.yml" "$@"
+    $(compose_command) --project-directory "$ROOT" -f "$ROOT/compose.yml" -f "$DIR/unchecked.yml" "$@"
 }
 
 up() { # SERVICE...
@@ -41,9 +42,7 @@ up() { # SERVICE...
 }
 
 on() { # NUMBER ETCDCTL-ARG...
-    local i=$1
-    shift
-    docker exec "$(container_of "cofre$i")" etcdctl --command-timeout=30s "$@"
+    ctl_on "$1" --command-timeout=30s "${@:2}"
 }
 
 says() { # NUMBER TEXT
@@ -65,10 +64,6 @@ voters() { # COUNT
 lose() { # NUMBER: container and volume
     compose rm -sf "cofre$1"
     docker volume rm "${TAG}_data$1"
-}
-
-endpoints() {
-    echo "127.0.0.1:$COFRE_PORT1,127.0.0.1:$COFRE_PORT2,127.0.0.1:$COFRE_PORT3"
 }
 
 @test "a cluster is formed only when all nodes are present" {
@@ -106,14 +101,15 @@ endpoints() {
 }
 
 @test "a node is killed repeatedly while it is replaced" {
-    local pause
+    local pause container
     write_begin "$(endpoints)" /w2/
     lose 2
     up
+    container=$(compose ps -aq cofre2)
     for pause in 0.5 1 0.2 1.5 0.7 2 0.4 2.5 1.2 3; do
         sleep "$pause"
-        docker kill "$(compose ps -aq cofre2)" || true
-        docker start "$(compose ps -aq cofre2)"
+        docker kill "$container" || true
+        docker start "$container"
     done
     wait_for 90 value 2 /all 3
     wait_for 60 voters 3

@@ -10,7 +10,7 @@ setup_file() {
     docker network create "$TAG" >/dev/null
     local i
     for i in 1 2 3 4 5; do free_port >"$DIR/$i.client"; done
-    echo 5 >"$DIR/count"
+    seq 5 >"$DIR/set"
 }
 
 teardown_file() {
@@ -58,7 +58,7 @@ on() { # NUMBER WORD...
 
 has_voters() { # COUNT
     local all
-    all=$(on 1 etcdctl --command-timeout=30s member list)
+    all=$(ctl_on 1 --command-timeout=30s member list)
     is "$1" "$(wc -l <<<"$all")" || return 1
     is "$1" "$(grep -c "started.*, false" <<<"$all")"
 }

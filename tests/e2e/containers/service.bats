@@ -7,6 +7,7 @@ load ../docker
 setup_file() {
     build_image
     [ -n "${TAG:-}" ] || return 0
+    without_health_checks cofre
     export COMPOSE_PROJECT_NAME=$TAG ClientPorts
     # A free port and the eight after it, for up to nine nodes.
     ClientPorts=$(free_port)
@@ -31,7 +32,7 @@ teardown() {
 }
 
 compose() {
-    $(compose_command) -f "$ROOT/deploy/cofre-scale/compose.yml" "$@"
+    $(compose_command) -f "$ROOT/deploy/cofre-scale/compose.yml" -f "$DIR/unchecked.yml" "$@"
 }
 
 scale() { # COUNT
@@ -51,8 +52,20 @@ container() { # NUMBER
         --filter "label=com.docker.compose.project=$TAG"
 }
 
+# Prints the published client port of the newest running container that matches.
+published() { # [FILTER]
+    local ports
+    ports=$(docker ps --format '{{.Ports}}' --filter "label=com.docker.compose.project=$TAG" ${1:+--filter "$1"})
+    [[ $ports =~ (127\.0\.0\.1:[0-9]+)-\>2379 ]] && echo "${BASH_REMATCH[1]}"
+}
+
+endpoint() { # NUMBER
+    published "name=[-_]cofre[-_]$1\$"
+}
+
 any() { # ETCDCTL-ARG...
-    docker exec "$(containers | head -n 1)" etcdctl --command-timeout=30s "$@"
+    local address
+    address=$(published) && "$COFRECTL" --endpoints "$address" --command-timeout=30s "$@"
 }
 
 voters() { # COUNT
@@ -62,11 +75,9 @@ voters() { # COUNT
 }
 
 value() { # NUMBER KEY VALUE: by the node alone
-    is "$3" "$(on "$1" etcdctl get "$2" --consistency=s --print-value-only)"
-}
-
-endpoint() { # NUMBER
-    docker port "$(container "$1")" 2379/tcp
+    local address
+    address=$(endpoint "$1") &&
+        is "$3" "$("$COFRECTL" --endpoints "$address" get "$2" --consistency=s --print-value-only)"
 }
 
 # bats test_tags=safety

@@ -283,12 +283,12 @@ has_line() { # NAME LINE
     cluster_init 3
     cluster_start
     # The proxy is in front of one member only, which will lose its quorum.
-    echo 1 >"$DIR/count"
+    echo 1 >"$DIR/set"
     proxy_start proxy
     through proxy put a 1
     client_start watch proxy watch a
     wait_for 10 watchers_are 1
-    echo 3 >"$DIR/count"
+    seq 3 >"$DIR/set"
     node_kill 2
     node_kill 3
     wait_for 20 eval 'grpc "$(address proxy)" /etcdserverpb.KV/Range \
