@@ -135,7 +135,8 @@ node_healthy() {
     local response=''
     {
         # In a subshell, which SIGPIPE may end.
-        (printf 'GET /health HTTP/1.0\r\n\r\n' >&7) && read -rd '' -t 2 -u 7 response
+        (printf 'GET /health HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n' >&7) &&
+            read -rd '' -t 2 -u 7 response
     } 2>/dev/null 7<>"/dev/tcp/127.0.0.1/$(<"$DIR/$1.client")" || true
     [[ $response == HTTP/1.?\ 200*'"true"'* ]]
 }

@@ -10,6 +10,10 @@ curl() {
     inside "$(type -P curl)" "$@"
 }
 
+node_healthy() {
+    has "$(curl -sf --max-time 2 "$(node_url "$1")/health")" '"true"'
+}
+
 setup() {
     need_inside
     [ -n "$(command -v dnsmasq)" ] || skip "no dnsmasq here"
