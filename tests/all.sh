@@ -177,8 +177,8 @@ run_gate() {
 
 # ---- the long suites
 
-LONG_SUITES=(crash weather more-seeds sim-bugs model fuzz conformance-long diff tsan instructions
-    system-calls go greedy greedy-cluster greedy-unlimited parity arm64)
+LONG_SUITES=(crash weather more-seeds sim-bugs model fuzz conformance-variants conformance-etcd
+    diff tsan instructions system-calls go greedy greedy-cluster greedy-unlimited parity arm64)
 # The long suites that test data safety, and therefore must not skip anything.
 STRICT_SUITES=' crash weather more-seeds model '
 
@@ -216,8 +216,8 @@ run_long() { # ci|proof
     [[ $1 == ci ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane e2e-long
     lane crash more-seeds sim-bugs model fuzz arm64
-    lane weather conformance-long diff tsan instructions system-calls go greedy greedy-cluster \
-        greedy-unlimited parity
+    lane weather conformance-variants conformance-etcd diff tsan instructions system-calls go \
+        greedy greedy-cluster greedy-unlimited parity
     wait
     for name in "${suites[@]}"; do
         if [[ $STRICT_SUITES == *" $name "* ]]; then count "$name" strict; else count "$name" lenient; fi

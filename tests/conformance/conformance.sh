@@ -2,15 +2,19 @@
 # Checks the rules of the API: runs build/conformance/* against cofre, and
 # against an etcd if available, which verifies the rules themselves.
 #   tests/conformance/conformance.sh [FILE...]    FILE: only these of rows/own
-# DIRECT=1 runs them only against a cofre, without TLS and proxies. Each row has
-# the answer of an etcd, so the result is the same.
+# AGAINST selects the servers, by default all three kinds:
+#   cofre      the default node, without TLS and proxies
+#   variants   the minimal node, TLS and proxies
+#   etcd       the current etcd, and etcd 3.4
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
 top=$(cd "$here/../.." && pwd)
 BUILD=${BUILD:-$top/build}
-DIRECT=${DIRECT:-}
-[ -z "$DIRECT" ] || ETCD=
+is_against() { # KIND
+    [[ " ${AGAINST:-cofre variants etcd} " == *" $1 "* ]]
+}
+is_against etcd || ETCD=
 # shellcheck source=tests/lib/servers.bash
 . "$top/tests/lib/servers.bash"
 
@@ -227,29 +231,33 @@ trap 'end_children TERM "${lanes[@]}"; cleanup' EXIT
 # The rows need one leader. With adaptive timeouts a busy machine could cause an election.
 flags=(--watch-progress-notify-interval 200ms --election-timeout 1000)
 if [ $# = 0 ]; then
-    run table --coverage "$top/docs/reference/api.md" "$here"/rows/*.rows \
-        "$here"/rows/own/*.rows
-    lane one cofre "$BUILD/cofre"
-    lane three cofre "$BUILD/cofre"
-    lane long_reads cofre "$BUILD/cofre" 1
-    lane long_reads cofre "$BUILD/cofre" 3
-    lane unread 1
-    lane unread 2
-    lane rights cofre "$BUILD/cofre"
-    if [ -z "$DIRECT" ]; then
-        if [ -n "$ETCD" ]; then
-            lane one etcd "$ETCD"
-            lane three etcd "$ETCD"
-            lane long_reads etcd "$ETCD"
-            end_lanes
-            lane rights etcd "$ETCD"
-        fi
+    if is_against cofre; then
+        run table --coverage "$top/docs/reference/api.md" "$here"/rows/*.rows \
+            "$here"/rows/own/*.rows
+        lane one cofre "$BUILD/cofre"
+        lane three cofre "$BUILD/cofre"
+        lane long_reads cofre "$BUILD/cofre" 1
+        lane long_reads cofre "$BUILD/cofre" 3
+        lane unread 1
+        lane unread 2
+        lane rights cofre "$BUILD/cofre"
+    fi
+    if [ -n "$ETCD" ]; then
+        lane one etcd "$ETCD"
+        lane three etcd "$ETCD"
+        lane long_reads etcd "$ETCD"
+        end_lanes
+        lane rights etcd "$ETCD"
+    fi
+    if is_against etcd; then
         etcd34=$("$top/tests/lib/peers.sh" etcd34)
         if [ -n "$etcd34" ]; then
             lane old "$etcd34"
         else
             echo "left out: the rows for etcd 3.4, which is not available"
         fi
+    fi
+    if is_against variants; then
         lane one minimal "$BUILD/features/none"
         lane three minimal "$BUILD/features/none"
         lane proxied 1
@@ -259,8 +267,8 @@ if [ $# = 0 ]; then
     set -- "$here"/rows/own/*.rows
 fi
 [ -z "$ETCD" ] || begin_own etcd "$ETCD" "$@"
-begin_own cofre "$BUILD/cofre" "$@"
+! is_against cofre || begin_own cofre "$BUILD/cofre" "$@"
 end_lanes
-[ -n "$ETCD$DIRECT" ] || echo "left out: no etcd here to ask the rows of"
+[ -n "$ETCD" ] || ! is_against etcd || echo "left out: no etcd here to ask the rows of"
 echo "conformance: $passed passed, $failed failed"
 [ $failed = 0 ]

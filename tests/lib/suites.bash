@@ -30,6 +30,11 @@ with_new_seeds() { # COMMAND...
     part "$@"
 }
 
+# As in tests/sim.sh, for the suites that run a simulator directly.
+use_huge_pages() {
+    export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+}
+
 # ---- make test
 
 suite_lint() { tests/lint.sh; }
@@ -37,13 +42,14 @@ suite_unit() { ETCDUTL=$(tests/lib/peers.sh etcdutl) make -s unit; }
 suite_parsers() { make -s parsers; }
 suite_sim() { make -s sim RUNS="${SIM_RUNS:-300}" SEED=1; }
 suite_life() {
+    use_huge_pages
     part "$BUILD/life.rel" --runs 100
     part "$BUILD/life.rel" --runs 100 --from 40000000
     part "$BUILD/life.rel" --runs 50 --from 50000000
     total
 }
 suite_flips() { make -s flips; }
-suite_conformance() { DIRECT=1 tests/conformance/conformance.sh; }
+suite_conformance() { AGAINST=cofre tests/conformance/conformance.sh; }
 suite_e2e() { TAGS=first tests/e2e.sh "${e2e_files[@]}"; }
 suite_e2e-changed() {
     ETCD='' ETCDCTL37='' ETCDUTL='' PEERS=1 tests/e2e.sh "${changed_files[@]}"
@@ -58,6 +64,7 @@ suite_tls() { make -s tls; }
 suite_regressions() { make -s regressions; }
 suite_new-seeds() {
     local kind
+    use_huge_pages
     with_new_seeds "$BUILD/sim.rel" --runs 200 --from "$(new_seed "${EPOCHSECONDS}000000")"
     for kind in "${LIFE_KINDS[@]}"; do
         with_new_seeds "$BUILD/life.rel" --runs 50 --from "$(new_seed "$kind")"
@@ -94,7 +101,8 @@ suite_go() {
     fi
 }
 suite_tsan() { make -s tsan; }
-suite_conformance-long() { tests/conformance/conformance.sh; }
+suite_conformance-variants() { AGAINST=variants tests/conformance/conformance.sh; }
+suite_conformance-etcd() { AGAINST=etcd tests/conformance/conformance.sh; }
 suite_diff() { make -s diff RUNS=80; }
 suite_weather() { tests/weather/weather.sh 3 1; }
 # One episode of each kind.
