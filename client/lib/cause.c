@@ -18,6 +18,8 @@
 /* Parts of grpc's texts; the reason follows. */
 static const char handshake[] = "authentication handshake failed: ";
 static const char dialing[] = "Error while dialing: dial tcp ";
+/* Part of the reason why a handshake with a server without TLS fails. */
+static const char plaintext[] = "does not speak TLS";
 
 static bool cause_has(const char *text, const char *part)
 {
@@ -77,8 +79,9 @@ static void cause_on_probed(void *ctx, enum grpc_code code, const char *text)
     bool is_answered = grpc_client_ended_as(e->probe_call) != GRPC_NEVER_SENT;
     e->probe_call = NULL;
     /* A server that speaks TLS may reject our handshake. */
-    e->has_other_scheme =
-        is_answered || (cause_has(text, handshake) && !cause_is_closed(text));
+    bool speaks_tls = cause_has(text, handshake) && !cause_is_closed(text) &&
+                      !cause_has(text, plaintext);
+    e->has_other_scheme = is_answered || speaks_tls;
 }
 
 static struct grpc_channel *cause_open_probe(struct cofre *c,
@@ -131,7 +134,7 @@ static void cause_note_unreachable(struct cofre *c, struct client_endpoint *e,
                                    const char *text)
 {
     bool is_unix = e->address.path[0] != 0;
-    e->has_other_scheme |= cause_has(text, "does not speak TLS");
+    e->has_other_scheme |= cause_has(text, plaintext);
     char *reason = cause_reason(text);
     if (e->has_other_scheme) {
         free(reason);

@@ -1,5 +1,9 @@
-/* Calls while nothing listens at the endpoints. */
+/* Calls while no server responds at the endpoints. */
 #include "refusing.h"
+
+#include <openssl/crypto.h>
+#include <pthread.h>
+#include <unistd.h>
 
 #include "cofre.h"
 
@@ -36,6 +40,8 @@ static struct cofre *open_client(const char *endpoints, const char *user,
 
 static int start(void **state)
 {
+    /* The threads that run handshakes end after OpenSSL's cleanup would. */
+    OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
     bind_refusing();
     return 0;
 }
@@ -111,6 +117,50 @@ static void test_a_deadline_while_connecting_keeps_the_cause(void **state)
     cofre_close(c);
 }
 
+/* Closes connections without a response, and rejects a TLS handshake as a
+ * server without TLS does. After two handshakes, it stops listening. */
+static void *close_connections(void *ctx)
+{
+    static const char response[] = "HTTP/1.1 400 Bad Request\r\n\r\n";
+    enum { TLS_HANDSHAKE = 22 };
+    int listener = *(int *)ctx, fd;
+    char bytes[4096];
+    for (int handshakes = 0;
+         handshakes < 2 && (fd = accept(listener, NULL, NULL)) >= 0;) {
+        if (read(fd, bytes, sizeof bytes) > 0 && bytes[0] == TLS_HANDSHAKE) {
+            send(fd, response, sizeof response - 1, MSG_NOSIGNAL);
+            handshakes++;
+        }
+        shutdown(fd, SHUT_WR);
+        while (read(fd, bytes, sizeof bytes) > 0) {
+        }
+        close(fd);
+    }
+    shutdown(listener, SHUT_RDWR);
+    return NULL;
+}
+
+static void test_a_stopping_server_is_not_said_to_need_tls(void **state)
+{
+    struct failures failures = {0};
+    pthread_t server;
+    int listener = bind_refusing();
+    assert_int_equal(listen(listener, 8), 0);
+    assert_int_equal(
+        pthread_create(&server, NULL, close_connections, &listener), 0);
+    struct cofre *c = open_client(refusing, NULL, &failures);
+    cofre_fail_when_refused(c);
+    assert_int_not_equal(
+        cofre_put(c, COFRE_STR("a"), COFRE_STR("1"), NULL, NULL), COFRE_OK);
+    char text[200];
+    snprintf(text, sizeof text, "cannot reach %s: connection refused",
+             refusing);
+    assert_string_equal(cofre_retry_reason(c), text);
+    cofre_close(c);
+    assert_int_equal(pthread_join(server, NULL), 0);
+    close(listener);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -118,6 +168,7 @@ int main(void)
         cmocka_unit_test(test_nobody_there_for_etcdctl),
         cmocka_unit_test(test_a_deadline_while_connecting_keeps_the_cause),
         cmocka_unit_test(test_a_refused_connection_ends_calls_if_wanted),
+        cmocka_unit_test(test_a_stopping_server_is_not_said_to_need_tls),
     };
     return cmocka_run_group_tests(tests, start, NULL);
 }
