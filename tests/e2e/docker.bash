@@ -39,7 +39,7 @@ name_project() {
 without_health_checks() { # SERVICE...
     [ -n "${TAG:-}" ] || return 0
     echo services: >"$DIR/unchecked.yml"
-    printf '  %s: { healthcheck: { disable: true } }\n' "$@" >>"$DIR/unchecked.yml"
+    printf '  %s: { healthcheck: { test: [NONE] } }\n' "$@" >>"$DIR/unchecked.yml"
 }
 
 need_compose() {
