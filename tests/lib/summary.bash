@@ -40,6 +40,7 @@ causes() { # LOG
 count() { # SUITE strict|lenient
     local name=$1 p f s status seconds cpu log=$work/$1.log
     read -r status seconds <"$work/$name.status" || status=ended seconds=0
+    [[ -e $log ]] || echo "the suite has not started" >"$log"
     read -r p f s < <(last_count <"$log")
     # A suite has also failed if it was aborted, or if it ran no test and gave no reason.
     [[ $f != 0 || ($status == 0 && $((p + s)) != 0) ]] || f=1
