@@ -24,11 +24,11 @@ has_changed() { # PATH...
     return 1
 }
 
-# Prints an end-to-end file and the helpers that it loads.
+# Prints an end-to-end file and the helpers that it loads, except the two that most tests share.
 own_files() { # NAME
     [[ $1 != *.bats ]] || {
         echo "$1"
-        sed -n 's,^load \.\./\(.*\),tests/e2e/\1.bash,p' "$1"
+        sed -nE '/^load \.\.\/(helper|docker)$/d; s,^load \.\./(.*),tests/e2e/\1.bash,p' "$1"
     }
 }
 

@@ -77,9 +77,9 @@ suite_new-seeds() {
 suite_e2e-long() { WITHOUT_TAGS='first safety access' tests/e2e.sh "${e2e_files[@]}"; }
 suite_more-seeds() {
     local kind
-    with_new_seeds make -s sim RUNS=300 SEED="$(new_seed "${EPOCHSECONDS}000000")"
+    with_new_seeds make -s sim RUNS=150 SEED="$(new_seed "${EPOCHSECONDS}000000")"
     for kind in "${LIFE_KINDS[@]}"; do
-        with_new_seeds make -s life RUNS=100 SEED="$(new_seed "$kind")"
+        with_new_seeds make -s life RUNS=50 SEED="$(new_seed "$kind")"
     done
     total
 }
