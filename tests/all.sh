@@ -154,8 +154,7 @@ find_gate_tools() {
     done
 }
 
-# The command, if there is one, runs in the background, to use the time in which the tests wait.
-run_gate() { # [COMMAND...]
+run_gate() {
     local name
     # No setting may restrict the suites, whether it comes from the environment or from make.
     unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS
@@ -172,7 +171,6 @@ run_gate() { # [COMMAND...]
     lane e2e-gate
     lane version test
     lane tls regressions new-seeds
-    "$@" >/dev/null 2>&1 &
     wait
     for name in "${suites[@]}"; do count "$name" strict; done
 }
@@ -235,8 +233,7 @@ case ${1:-} in
 test) run_test ;;
 gate) run_gate ;;
 ci | proof)
-    # If this build fails, run_long repeats it and shows the error.
-    run_gate nice -n 19 make -s -j1 proof-programs
+    run_gate
     run_long "$1"
     ;;
 *)
