@@ -68,6 +68,7 @@ $(BUILD)/san/tests/unit/server/test_survey: private WRAPPED := loop_now_ms peer_
 $(BUILD)/san/tests/unit/server/test_removed: private WRAPPED := loop_now_ms timer_new timer_start node_stranded_ask
 $(BUILD)/san/tests/unit/sharing/test_calls: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/grpc/test_pages: private WRAPPED := conn_is_tls
+$(BUILD)/san/tests/unit/grpc/test_upload: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/kvdb/test_defrag: private WRAPPED := kvdb_find_map
 $(BUILD)/san/tests/unit/mvcc/test_longkey: private WRAPPED := qsort
 $(BUILD)/san/tests/unit/mvcc/test_packed: private WRAPPED := crc32c

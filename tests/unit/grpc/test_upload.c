@@ -16,6 +16,16 @@ static int64_t measure(int64_t wanted)
 
 static struct memory_budget budget = {.unit = 16 << 20, .measure = measure};
 
+static _Atomic uint64_t frozen_ms; /* 0: the clock runs */
+
+uint64_t __real_loop_now_ms(const struct loop *l);
+uint64_t __wrap_loop_now_ms(const struct loop *l);
+uint64_t __wrap_loop_now_ms(const struct loop *l)
+{
+    uint64_t ms = frozen_ms;
+    return ms ? ms : __real_loop_now_ms(l);
+}
+
 /* Only `sent` bytes of the message follow. */
 static void upload(struct fixture *f, struct exchange *x, size_t sent)
 {
@@ -30,6 +40,8 @@ static void a_burst_waits_in_its_client(void **state)
 {
     static struct exchange all[COUNT];
     struct fixture *f = *state;
+    /* On a busy machine, the uploads would count as stalled. */
+    frozen_ms = loop_now_ms(f->loop);
     for (int i = 0; i < COUNT; i++) {
         upload(f, &all[i], SIZE - 1);
     }
@@ -42,6 +54,7 @@ static void a_burst_waits_in_its_client(void **state)
     run(f);
     assert_int_equal(f->messages, COUNT);
     WAIT_FOR(f, budget.uploads == 0);
+    frozen_ms = 0;
 }
 
 static void stalled_uploads_lose_their_reservations(void **state)
