@@ -38,7 +38,7 @@ select_after() { # CHANGED-PATH NAME...
     for path in helm/cofre/values.yaml "$file" tests/e2e/chart.bash; do
         is "$file" "$(select_after "$path" "$file")"
     done
-    for path in node/server/main.c helm/cofre/README.md helmet tests/e2e/helper.bash ""; do
+    for path in node/server/main.c helm/cofre/files/README.md helm/cofre/filesystem tests/e2e/helper.bash ""; do
         has "$(select_after "$path" "$file")" "has not changed"
     done
     is crash "$(select_after "" crash)"
