@@ -37,7 +37,7 @@ name_project() {
 # For setup_file, after build_image: writes $DIR/unchecked.yml, a Compose file that postpones the
 # health checks of these services. Each check is a `docker exec`, and docker-compose 1.29 cannot
 # disable one that another file defines.
-without_health_checks() { # SERVICE...
+postpone_health_checks() { # SERVICE...
     [ -n "${TAG:-}" ] || return 0
     echo services: >"$DIR/unchecked.yml"
     printf '  %s: { healthcheck: { interval: 1h } }\n' "$@" >>"$DIR/unchecked.yml"

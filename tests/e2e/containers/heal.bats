@@ -8,7 +8,7 @@ load ../docker
 setup_file() {
     build_image
     name_project
-    without_health_checks cofre{1,2,3}
+    postpone_health_checks cofre{1,2,3}
 }
 
 teardown_file() {

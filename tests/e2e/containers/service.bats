@@ -7,7 +7,7 @@ load ../docker
 setup_file() {
     build_image
     [ -n "${TAG:-}" ] || return 0
-    without_health_checks cofre
+    postpone_health_checks cofre
     export COMPOSE_PROJECT_NAME=$TAG ClientPorts
     # A free port and the eight after it, for up to nine nodes.
     ClientPorts=$(free_port)
