@@ -104,7 +104,7 @@ run_file() {
     local name=e2e-$TAGS-$WITHOUT_TAGS/${1##*e2e/}
     if is_proven "$name" "$1" "${COMMON[@]}"; then
         echo "# ${1##*e2e/} passed before"
-    elif bats --timing --tap "${filters[@]}" "$1" </dev/null 2>&1
+    elif bats --timing --tap --print-output-on-failure "${filters[@]}" "$1" </dev/null 2>&1
     then
         note_passed "$name" "$1" "${COMMON[@]}"
     fi

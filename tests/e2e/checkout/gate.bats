@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# How the gate counts results, and how CI selects the long suites.
+# How the gate counts results and keeps parallel tests apart, and how CI selects the long suites.
 # bats file_tags=first
 load ../helper
 
@@ -51,6 +51,19 @@ select_after() { # CHANGED-PATH NAME...
         [ -f "tests/e2e/$name" ] || grep -q "^suite_$name()" tests/lib/suites.bash
         for path in ${paths#proof}; do ls -d "$path"; done
     done < <(grep -vE '^(#|$)' tests/subjects.txt)
+}
+
+@test "every port of a range is checked and reserved" {
+    local port
+    port_is_free() { (($1 % 8 < 2)); }
+    for _ in {1..12}; do
+        port=$(free_port 2)
+        is 0 $((port % 8))
+    done
+    (
+        flock 9
+        grep -x "$((port + 1)) $$" "$PORT_LIST"
+    ) 9>>"$PORT_LIST"
 }
 
 # bats ignores a line that it does not recognize, so a typo would take a test out of the gate.

@@ -5,9 +5,10 @@ load ../helper
 setup() {
     DIR=$(mktemp -d "$BATS_FILE_TMPDIR/local.XXXXXX")
     export COFRE_LOCAL=$DIR COFRE_UP=local
-    COFRE_PORT1=$(free_port)
-    COFRE_PORT2=$(free_port)
-    COFRE_PORT3=$(free_port)
+    # The peer port follows the client port.
+    COFRE_PORT1=$(free_port 2)
+    COFRE_PORT2=$(free_port 2)
+    COFRE_PORT3=$(free_port 2)
     export COFRE_PORT1 COFRE_PORT2 COFRE_PORT3
 }
 

@@ -9,8 +9,8 @@ setup_file() {
     [ -n "${TAG:-}" ] || return 0
     postpone_health_checks cofre
     export COMPOSE_PROJECT_NAME=$TAG ClientPorts
-    # A free port and the eight after it, for up to nine nodes.
-    ClientPorts=$(free_port)
+    # For up to nine nodes.
+    ClientPorts=$(free_port 9)
     ClientPorts=$ClientPorts-$((ClientPorts + 8))
 }
 
