@@ -45,6 +45,9 @@ export TMPDIR=$work E2E_RUN_DIR=$work
 # shellcheck disable=SC2317 # the trap calls it
 finish() {
     local group
+    # An interrupted test leaves its mounts, some of which are overlays of the whole machine.
+    # They must be gone before bats or this script deletes the directory.
+    findmnt -rno TARGET | grep -F "$work/" | sort -r | xargs -r umount -l || true
     for group in $(jobs -p); do
         kill -TERM -- "-$group" 2>/dev/null || true
     done
