@@ -181,7 +181,9 @@ unread() {
     trap 'stop_servers; exit 1' TERM
     passed=0 failed=0
     ulimit -S -d 2000000
-    start cofre "$BUILD/cofre" 1 --io-threads "$1"
+    # The election timeout extends the request timeout, which a busy machine would otherwise exceed
+    # while it encodes the unread responses.
+    start cofre "$BUILD/cofre" 1 --io-threads "$1" --election-timeout 50000
     ulimit -S -d unlimited
     echo "-- cofre, unread responses with --io-threads $1"
     run unread "$urls"
