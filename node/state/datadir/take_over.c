@@ -100,7 +100,8 @@ static int restore_take_over_read_rows(struct taking *t,
             snprintf(t->taken->version, sizeof t->taken->version, "%.*s",
                      (int)value.size, (const char *)value.data);
         } else if (slice_eq_str(key, "storageVersion")) {
-            t->has_members = true;
+            /* etcd 3.5 keeps this row if a snapshot from cofre has it. */
+            t->has_members = !slice_eq_str(value, "3.5.0");
         }
     }
     return err == ERR_NOT_FOUND ? 0 : err;

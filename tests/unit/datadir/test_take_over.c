@@ -258,6 +258,26 @@ static void goes_by_its_snapshot(void **state)
     check_members("a\"one c e - 4 b ");
 }
 
+/* etcd 3.5 has received a snapshot from cofre, and has not kept the members in
+ * its backend up to date. */
+static void storage_version_of_3_5(void **state)
+{
+    char bytes[17];
+    const struct row rows[] = {
+        text_row("cluster", "clusterVersion", "3.5.0"),
+        text_row("members", "a", "{\"id\":10,\"peerURLs\":[\"http://a:1\"]}"),
+        number_row("consistent_index", 5, bytes),
+        text_row("meta", "storageVersion", "3.5.0"),
+    };
+    add_change(5, RAFT_CONF_ADD_NODE, 0xb);
+    add_snapshot(5);
+    close_log(5);
+    write_snapshot_of(5);
+    make_snapshot(SNAP "db", rows, sizeof rows / sizeof *rows);
+    take();
+    check_members("a\"one b - 4 ");
+}
+
 static void cannot_tell(void **state)
 {
     add_change(5, RAFT_CONF_ADD_NODE, 0xb);
@@ -417,6 +437,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(begins_with_its_first_entry, begin,
                                         end),
         cmocka_unit_test_setup_teardown(goes_by_its_snapshot, begin, end),
+        cmocka_unit_test_setup_teardown(storage_version_of_3_5, begin, end),
         cmocka_unit_test_setup_teardown(cannot_tell, begin, end),
         cmocka_unit_test_setup_teardown(has_a_gap, begin, end),
         cmocka_unit_test_setup_teardown(lacks_entries, begin, end),
