@@ -96,15 +96,18 @@ static size_t meta_size(const struct raft_snapshot_meta *s)
            proto_u64_size(PBR_SNAPSHOT_METADATA_TERM, s->term);
 }
 
-/* raftpb.Snapshot without the field data, since the store snapshot is sent
- * after the message. */
-static size_t snapshot_size(const struct raft_snapshot_meta *s)
+/* The size of a raftpb.Snapshot. The store snapshot is sent after the message.
+ */
+static size_t snapshot_size(const struct raft_message *m)
 {
-    return bytes_size(PBR_SNAPSHOT_METADATA, meta_size(s));
+    return shared_size(PBR_SNAPSHOT_DATA, m->snapshot_data) +
+           bytes_size(PBR_SNAPSHOT_METADATA, meta_size(m->snapshot));
 }
 
-static uint8_t *put_snapshot(const struct raft_snapshot_meta *s, uint8_t *at)
+static uint8_t *put_snapshot(const struct raft_message *m, uint8_t *at)
 {
+    const struct raft_snapshot_meta *s = m->snapshot;
+    at = put_shared(at, PBR_SNAPSHOT_DATA, m->snapshot_data);
     at = proto_head(at, PBR_SNAPSHOT_METADATA, meta_size(s));
     at = proto_head(at, PBR_SNAPSHOT_METADATA_CONF_STATE, conf_size(&s->conf));
     at = put_conf(&s->conf, at);
@@ -128,7 +131,7 @@ size_t peer_message_size(const struct raft_message *m)
             bytes_size(PBR_MESSAGE_ENTRIES, peer_entry_size(&m->entries[i]));
     }
     if (m->snapshot) {
-        size += bytes_size(PBR_MESSAGE_SNAPSHOT, snapshot_size(m->snapshot));
+        size += bytes_size(PBR_MESSAGE_SNAPSHOT, snapshot_size(m));
     }
     return size + shared_size(PBR_MESSAGE_CONTEXT, m->context) +
            shared_size(PBR_MESSAGE_HEALTH, m->health) +
@@ -150,8 +153,8 @@ uint8_t *peer_put_message(const struct raft_message *m, uint8_t *at)
     }
     at = proto_u64(at, PBR_MESSAGE_COMMIT, m->commit);
     if (m->snapshot) {
-        at = proto_head(at, PBR_MESSAGE_SNAPSHOT, snapshot_size(m->snapshot));
-        at = put_snapshot(m->snapshot, at);
+        at = proto_head(at, PBR_MESSAGE_SNAPSHOT, snapshot_size(m));
+        at = put_snapshot(m, at);
     }
     at = proto_u64(at, PBR_MESSAGE_REJECT, m->reject);
     at = proto_u64(at, PBR_MESSAGE_REJECT_HINT, m->reject_hint);

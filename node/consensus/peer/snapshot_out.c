@@ -338,8 +338,8 @@ void peer_send_snapshot(struct peers *peers, struct raft_message *m,
     s->started_ns = loop_now_ns(peers->loop);
     buf_init(&s->making, 16 << 20);
     buf_init(&s->ready, 16 << 20);
-    buf_init(&s->head, PEER_SNAPSHOT_HEAD_BYTES_MAX);
     uint8_t length[8];
+    buf_init(&s->head, sizeof length + peer_message_size(m));
     put_be64(length, peer_message_size(m));
     buf_append(&s->head, length, sizeof length);
     peer_encode_message(m, &s->head);

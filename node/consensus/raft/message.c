@@ -14,6 +14,7 @@ void raft_message_release(struct raft_message *m)
     bytes_unref(m->context);
     bytes_unref(m->health);
     bytes_unref(m->lineage);
+    bytes_unref(m->snapshot_data);
     free(m->snapshot);
     m->entry_count = 0;
     m->entries = NULL;
@@ -21,6 +22,7 @@ void raft_message_release(struct raft_message *m)
     m->health = NULL;
     m->lineage = NULL;
     m->snapshot = NULL;
+    m->snapshot_data = NULL;
 }
 
 static void raft_message_push(struct raft *r, struct raft_messages *q,

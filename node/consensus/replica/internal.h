@@ -135,5 +135,7 @@ void replica_reads_repeat(struct replica *r);
 /* member_json.c: reads all fields but the id. ERR_INVALID: too many URLs. The
  * caller releases the member in either case. */
 int member_read_json(const json_t *from, struct member *m);
+/* Appends the URLs as a JSON array. */
+void member_json_put_urls(struct buf *out, char *const *urls, uint32_t count);
 
 #endif

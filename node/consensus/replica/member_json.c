@@ -10,8 +10,7 @@
 #include "base/text.h"
 #include "internal.h"
 
-static void member_json_put_urls(struct buf *out, char *const *urls,
-                                 uint32_t count)
+void member_json_put_urls(struct buf *out, char *const *urls, uint32_t count)
 {
     buf_append_byte(out, '[');
     for (uint32_t i = 0; i < count; i++) {

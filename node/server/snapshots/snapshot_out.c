@@ -9,6 +9,7 @@
 #include "server/history/history.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"
+#include "server/membership/publish.h"
 #include "snapshots.h"
 
 struct snapshot_sending {
@@ -60,6 +61,16 @@ static void snapshot_out_measured(void *ctx)
                        snapshot_out_closed, s);
 }
 
+/* etcd 3.5 and 3.6 panic on a snapshot without a v2 store, and again at every
+ * start. They cannot be members once the cluster version is 3.7. */
+static bool snapshot_out_needs_v2(const struct node *n)
+{
+    static const struct version_number without_v2 = {3, 7};
+    struct version_number cluster;
+    return version_parse(n->cluster_version, &cluster) != 0 ||
+           version_is_less(cluster, without_v2);
+}
+
 static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
 {
     struct snapshot_sending *s = ctx;
@@ -92,6 +103,10 @@ static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)
     const struct member *to = members_find(&s->node->members, s->message.to);
     if (to && to->is_learner) {
         meta->conf.witness = 0;
+    }
+    if (snapshot_out_needs_v2(s->node)) {
+        s->message.snapshot_data =
+            members_to_v2(&s->node->members, s->node->cluster_version);
     }
     loop_offload_bulk(s->node->loop, snapshot_out_measure,
                       snapshot_out_measured, s);

@@ -121,10 +121,42 @@ static void members_of_another(void **state)
     }
 }
 
+static void a_v2_store_has_all_members(void **state)
+{
+    static const char list[] =
+        "[{\"id\":7,\"peerURLs\":[\"http://a:1\"],\"isLearner\":true},"
+        "{\"id\":18446744073709551615,\"peerURLs\":[\"http://b:1\"],"
+        "\"name\":\"b\\\"\",\"clientURLs\":[\"http://b:2\"]}]\n";
+    struct members ms, read;
+    struct buf json = BUF_INIT(1000);
+    bool has_keys;
+    assert_int_equal(members_from_json(slice_str(list), &ms), 0);
+    members_remove(&ms, 0xabc);
+    struct bytes *v2 = members_to_v2(&ms, "3.5.0");
+    assert_int_equal(members_from_v2(bytes_slice(v2), &read, &has_keys), 0);
+    members_to_json(&read, &json);
+    assert_string_equal(buf_text(&json), list);
+    assert_true(members_is_removed(&read, 0xabc));
+    assert_false(has_keys);
+    buf_release(&json);
+    bytes_unref(v2);
+    members_release(&read);
+
+    /* --name accepts any bytes, but JSON must be UTF-8. */
+    members_set_attributes(&ms, 7, "\xff", NULL, 0);
+    v2 = members_to_v2(&ms, NULL);
+    assert_int_equal(members_from_v2(bytes_slice(v2), &read, &has_keys), 0);
+    assert_int_equal(read.count, 2);
+    bytes_unref(v2);
+    members_release(&read);
+    members_release(&ms);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_of_another),
+        cmocka_unit_test(a_v2_store_has_all_members),
         cmocka_unit_test(ids_of_a_new_cluster),
         cmocka_unit_test(urls_of_one_name_make_one_member),
         cmocka_unit_test(bad_configurations_are_refused),
