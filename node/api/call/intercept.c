@@ -10,19 +10,14 @@
 #include "base/text.h"
 #include "internal.h"
 
-static bool learner_serves(const struct api *a, const struct api_rpc *rpc)
+static bool learner_serves(const struct api_rpc *rpc)
 {
     const struct grpc_method *m = &rpc->method;
     if (m->kind != GRPC_UNARY) {
         return strcmp(m->path, RPC_PATH(Maintenance, Snapshot)) == 0;
     }
-    /* Unlike in etcd, an operator can log in and compare the hash with those of
-     * the voters. Where a login would have to wait, the error sends the client
-     * to another member. */
-    if (strcmp(m->path, RPC_PATH(Auth, Authenticate)) == 0) {
-        return a->has_joined && replica_has_leader(a->config.replica);
-    }
-    /* Linearizable ranges are rejected in api_kv_range(). */
+    /* Linearizable ranges are rejected in api_kv_range(). etcd's learners also
+     * reject HashKV, which lets an operator compare cofre with the voters. */
     return rpc->is_for_learners ||
            strcmp(m->path, RPC_PATH(Maintenance, Status)) == 0 ||
            strcmp(m->path, RPC_PATH(Maintenance, HashKV)) == 0 ||
@@ -58,7 +53,7 @@ static int api_intercept_learner(const struct api *a,
         }
         return standby_serves(call) ? 0 : API_STANDBY;
     }
-    return learner_serves(a, api_rpc_of(a, call)) ? 0 : API_LEARNER;
+    return learner_serves(api_rpc_of(a, call)) ? 0 : API_LEARNER;
 }
 
 /* Before this member has joined, its store may lack what the client has seen on

@@ -57,22 +57,6 @@ static void a_learner_without_a_leader(void **state)
     arena_release(&c.arena);
 }
 
-static void a_learner_serves_logins_only_with_a_leader(void **state)
-{
-    struct grpc_call c;
-    fake.status.is_learner = true;
-    for (int has_leader = 0; has_leader <= 1; has_leader++) {
-        fake.has_leader = has_leader;
-        call_init(&c, "/etcdserverpb.Auth/Authenticate");
-        assert_int_equal(api_intercept(fake.api, &c), has_leader);
-        assert_string_equal(
-            c.text,
-            has_leader ? "" : "etcdserver: rpc not supported for learner");
-        buf_release(&c.sent);
-        arena_release(&c.arena);
-    }
-}
-
 static void leaderless_streams_end(void **state)
 {
     struct grpc_call c, plain;
@@ -153,7 +137,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(late_calls_are_refused),
         TEST(a_learner_without_a_leader),
-        TEST(a_learner_serves_logins_only_with_a_leader),
         TEST(leaderless_streams_end),
         TEST(health_list),
         TEST(a_slow_member_waits_longer_for_the_entry_of_a_token),
