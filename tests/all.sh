@@ -149,7 +149,7 @@ find_gate_tools() {
     [[ $UID == 0 ]] || echo "gate: the tests of hosts and disks must run as root"
     docker info >/dev/null 2>&1 || echo "gate: the tests of containers need a running Docker engine"
     deploy/deps.sh test >&2 && deploy/deps.sh proof >&2 || echo "gate: some packages are missing"
-    for name in etcd etcd-3.5 etcdctl etcdutl compose helm versitygw; do
+    for name in etcd etcd-3.5.9 etcdctl etcdutl compose helm versitygw; do
         [[ -n $(tests/lib/peers.sh "$name") ]] || echo "gate: $name is missing and could not be built"
     done
 }

@@ -355,6 +355,8 @@ static int decode_snapshot(struct slice bytes, struct raft_message *m)
             if (err != 0) {
                 return err;
             }
+        } else if (f.number == PBR_SNAPSHOT_DATA && is_bytes(&f)) {
+            set_bytes(&m->snapshot_data, f.bytes);
         }
     }
     return more;

@@ -120,8 +120,8 @@ struct raft_message {
     struct bytes *lineage;
     /* Owned; only MSG_SNAP. The store snapshot is sent separately. */
     struct raft_snapshot_meta *snapshot;
-    /* Only in a MSG_SNAP that is being sent: the members as a v2 store, which
-     * etcd 3.5 and 3.6 require. One reference or NULL. */
+    /* Only MSG_SNAP: the members as a v2 store, which etcd 3.5 and 3.6 require.
+     * One reference or NULL. */
     struct bytes *snapshot_data;
 };
 

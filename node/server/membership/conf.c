@@ -23,14 +23,48 @@ void node_check_joined(struct node *n)
     }
 }
 
-void node_stage_member_row(struct node *n, const struct member *m)
+static void conf_stage_row(struct kvdb *db, const struct member *m)
 {
     struct buf json = BUF_INIT(1 << 20);
     char key[24];
     snprintf(key, sizeof key, "%lx", (unsigned long)m->id);
     member_to_json(m, true, &json);
-    kvdb_stage_put(n->store.db, KVDB_MEMBERS, slice_str(key), buf_slice(&json));
+    kvdb_stage_put(db, KVDB_MEMBERS, slice_str(key), buf_slice(&json));
     buf_release(&json);
+}
+
+void node_stage_member_row(struct node *n, const struct member *m)
+{
+    conf_stage_row(n->store.db, m);
+}
+
+static bool conf_row_is_standby(struct kvdb *db, uint64_t id)
+{
+    char key[24];
+    struct slice row;
+    struct member m = {0};
+    snprintf(key, sizeof key, "%lx", (unsigned long)id);
+    bool is_standby = kvdb_get(db, KVDB_MEMBERS, slice_str(key), &row) == 0 &&
+                      member_from_json(row, &m, NULL) == 0 && m.is_standby;
+    member_release(&m);
+    return is_standby;
+}
+
+int node_stage_v2_members(struct kvdb *db, struct slice v2_store)
+{
+    struct members ms;
+    bool has_keys;
+    int err = members_from_v2(v2_store, &ms, &has_keys);
+    if (err) {
+        return err;
+    }
+    for (uint32_t i = 0; i < ms.count; i++) {
+        struct member *m = &ms.list[i];
+        m->is_standby = m->is_learner && conf_row_is_standby(db, m->id);
+        conf_stage_row(db, m);
+    }
+    members_release(&ms);
+    return 0;
 }
 
 static void conf_state_ids(struct buf *json, const char *name,

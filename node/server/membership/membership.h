@@ -27,6 +27,9 @@ void node_check_joined(struct node *n);
  * flush. */
 void node_stage_member_row(struct node *n, const struct member *m);
 void node_stage_conf_state(struct node *n);
+/* Stages the row of each member in the JSON of a v2 store, and keeps the marks
+ * of standbys. On the thread that owns `db`. ERR_INVALID: it has no members. */
+int node_stage_v2_members(struct kvdb *db, struct slice v2_store);
 
 /* witness.c: the ID of the witness in a store; 0: none. On the thread that owns
  * `db`. */

@@ -105,7 +105,13 @@ static int snapshot_in_reconcile(struct raft_message *m, const char *path)
     } else {
         node_witness_row_stage(db, m->snapshot->conf.witness);
     }
-    return kvdb_close_edited(db, path);
+    /* Early releases of etcd 3.5 never update a member's row. This member would
+     * take promoted voters for learners, and form a quorum without them. */
+    if (m->snapshot_data) {
+        err = node_stage_v2_members(db, bytes_slice(m->snapshot_data));
+    }
+    int close_err = kvdb_close_edited(db, path);
+    return err ? err : close_err;
 }
 
 /* On a bulk thread. */

@@ -4,12 +4,13 @@
  * that Raft requested.
  */
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/bug.h"
+#include "base/version.h"
 #include "server/history/history.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"
-#include "server/membership/publish.h"
 #include "snapshots.h"
 
 struct snapshot_sending {
@@ -62,13 +63,11 @@ static void snapshot_out_measured(void *ctx)
 }
 
 /* etcd 3.5 and 3.6 panic on a snapshot without a v2 store, and again at every
- * start. They cannot be members once the cluster version is 3.7. */
+ * start. They cannot be members once the cluster has cofre's own version. */
 static bool snapshot_out_needs_v2(const struct node *n)
 {
-    static const struct version_number without_v2 = {3, 7};
-    struct version_number cluster;
-    return version_parse(n->cluster_version, &cluster) != 0 ||
-           version_is_less(cluster, without_v2);
+    return n->cluster_version &&
+           strcmp(n->cluster_version, ETCD_SERIES ".0") != 0;
 }
 
 static void snapshot_ready(void *ctx, struct mvcc_snapshot *snapshot, int err)

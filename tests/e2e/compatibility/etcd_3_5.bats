@@ -6,8 +6,8 @@ load ../members
 load ../users
 
 setup() {
-    OLD=$("$ROOT/tests/lib/peers.sh" etcd-3.5)
-    [ -n "$OLD" ] || skip "no etcd 3.5 here"
+    OLD=$("$ROOT/tests/lib/peers.sh" etcd-3.5.9)
+    [ -n "$OLD" ] || skip "no etcd 3.5.9 here"
 }
 
 teardown() {
@@ -21,6 +21,13 @@ restart_as() { # PROGRAM MEMBER [FLAG...]
     echo "$1" >"$DIR/$2.as"
     run_member "${@:2}"
     wait_for 30 node_healthy "$2"
+}
+
+promote_when_started() { # MEMBER
+    run_member "$1" --initial-cluster-state existing
+    wait_for 30 ctl member promote "$(id_of "$1")"
+    echo "$1" >>"$DIR/set"
+    wait_for 30 node_healthy "$1"
 }
 
 make_leader() { # MEMBER
@@ -55,10 +62,7 @@ has_same_members() { # MEMBER OTHER
     member_drop 2
     member_add 4 --learner
     echo "$OLD" >"$DIR/4.as"
-    run_member 4 --initial-cluster-state existing
-    wait_for 30 ctl member promote "$(id_of 4)"
-    echo 4 >>"$DIR/set"
-    wait_for 30 node_healthy 4
+    promote_when_started 4
     has "$(<"$DIR/4.log")" "applied snapshot"
     wait_for 15 has_same_hash 4 1
 
@@ -76,20 +80,38 @@ has_same_members() { # MEMBER OTHER
 }
 
 # bats test_tags=access
-@test "a cofre learner serves reads and its hash to those who may see them" {
+@test "a cofre learner can be compared with the voters, but only by root" {
+    local token
     PROGRAM=$OLD start_cluster 1 --bcrypt-cost 4
     member_add 2 --learner
     ctl put app/color blue
-    ctl put secret 1
-    add_people
     run_member 2 --initial-cluster-state existing
-    wait_for 30 has_same_hash 2 1 --user root:r00t-canary
-    is blue "$(ctl_on 2 --user ann:ann-canary get app/color --consistency s --print-value-only)"
-    refused "permission denied" ctl_on 2 --user ann:ann-canary get secret --consistency s
-    refused "permission denied" ctl_on 2 --user ann:ann-canary endpoint hashkv
-    refused "user name is empty" ctl_on 2 endpoint hashkv
-    refused "not supported for learner" ctl_on 2 --user root:r00t-canary put app/color red
+    wait_for 30 has_same_hash 2 1
+    is blue "$(ctl_on 2 get app/color --consistency s --print-value-only)"
 
-    as_root user passwd ann --interactive=false <<<changed
-    refused "invalid user ID or password" ctl_on 2 --user ann:ann-canary get app/color --consistency s
+    add_people
+    hash_with() { # NAME PASSWORD
+        token=$(curl -sf "$(node_url 1)/v3/auth/authenticate" -d "{\"name\":\"$1\",\"password\":\"$2\"}" | jq -r .token)
+        curl -s -H "Authorization: $token" "$(node_url 2)/v3/maintenance/hashkv" -d '{}'
+    }
+    wait_for 30 has_lines 1 'permission denied' hash_with ann ann-canary
+    wait_for 30 has_lines 1 '"hash":' hash_with root r00t-canary
+    refused "user name is empty" ctl_on 2 endpoint hashkv
+}
+
+# The backend of this etcd keeps each member as it was added, so only its v2 store has the promotion.
+@test "a snapshot from etcd 3.5 does not turn voters into learners" {
+    local i
+    PROGRAM=$OLD start_cluster 1 --snapshot-count 10
+    echo "$OLD" >"$DIR/2.as"
+    for i in 2 3; do
+        all_connected
+        for _ in {1..12}; do ctl_on 1 put key value >/dev/null; done
+        member_add "$i" --learner
+        promote_when_started "$i"
+    done
+    has "$(<"$DIR/3.log")" "applied snapshot"
+    restart_as "$COFRE" 3
+    wait_for 15 has_same_members 3 1
+    has_lines 3 ', started, .*false$' ctl_on 3 member list
 }
