@@ -265,6 +265,7 @@ struct cli_metrics {
     const char *endpoint;
     struct buf *answer;
     int err;
+    const char *path; /* another page to read, such as "/version"; NULL: none */
 };
 /* The same for several nodes in parallel. */
 void cli_read_all_metrics(struct cli *x, struct cli_metrics *list, size_t count,
@@ -491,6 +492,7 @@ extern const struct cli_command cli_context;
 extern const struct cli_command cli_incr;
 extern const struct cli_command cli_init;
 extern const struct cli_command cli_ls;
+extern const struct cli_command cli_migrate;
 extern const struct cli_command cli_mv;
 extern const struct cli_command cli_run;
 extern const struct cli_command cli_tree;

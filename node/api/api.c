@@ -112,6 +112,7 @@ void api_free(struct api *a)
         }
         timer_free(a->schedule_timer);
         timer_free(a->scheduler->retry_timer);
+        free(a->calls->tolerated.list);
         buf_release(&a->scratch);
         buf_release(&a->refusal);
         free(a);

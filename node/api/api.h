@@ -137,6 +137,20 @@ void api_store_replaced(struct api *a);
  * serve reads by itself. Until then serializable reads wait for a read index,
  * and watches are rejected. */
 void api_set_joined(struct api *a);
+/* A kind of call that was served only because the cluster version is inherited,
+ * and its caller. Long names are truncated. */
+struct api_tolerated {
+    const char *rpc, *reason;
+    char user[64], address[48];
+    int64_t last_s; /* Unix time of the last such call */
+};
+struct api_tolerated_calls {
+    struct api_tolerated *list;
+    size_t count;
+    bool is_incomplete; /* there were too many callers */
+};
+/* Those since the start of the process. */
+const struct api_tolerated_calls *api_tolerated_calls(const struct api *a);
 /* While this is set and authentication is disabled, all calls wait. */
 void api_require_auth(struct api *a, bool is_required);
 const struct grpc_method *api_methods(struct api *a, uint32_t *ret_count);

@@ -34,7 +34,7 @@ void api_use_reserved_keys(struct api *a);
 
 /* ---- RPCs ---- */
 
-enum { API_RPCS_MAX = 64 };
+enum { API_RPCS_MAX = 72 };
 
 /* A row of a table such as that of proto/rpcs.h. */
 struct api_rpc {

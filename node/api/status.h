@@ -17,6 +17,8 @@
     X(TOO_MANY_OPS, INVALID_ARGUMENT, PROTO_TOO_MANY_OPS_TEXT)                \
     X(DUPLICATE_KEY, INVALID_ARGUMENT,                                        \
       "etcdserver: duplicate key given in txn request")                       \
+    X(BAD_ENCODING, INTERNAL,                                                 \
+      "grpc: error unmarshalling request: proto: wrong wireType")             \
     X(BAD_API_VERSION, INVALID_ARGUMENT,                                      \
       "etcdserver: invalid client api version")                               \
     X(BAD_SORT, INVALID_ARGUMENT, "etcdserver: invalid sort option")          \

@@ -189,6 +189,11 @@ ProtobufCMessage *boot_call(struct node *n, const struct boot_client *client,
  * it before any thread starts. */
 void process_drop_privileges(const char *data_dir, const char *wal_dir,
                              bool may_need_root);
+/* Checks a member's flags, configuration file and certificates as a start
+ * would, and then calls `check`. Logs the errors, changes nothing, and returns
+ * the exit status. */
+int node_check_settings(int argc, char **argv,
+                        int (*check)(const struct config *c));
 /* Never returns 0. */
 uint64_t node_random(void);
 

@@ -9,6 +9,7 @@
 #include "internal.h"
 #include "server/history/history.h"
 #include "server/membership/membership.h"
+#include "server/membership/versions.h"
 #include "server/metrics/metrics.h"
 #include "server/peers/forward.h"
 #include "server/store/store.h"
@@ -184,6 +185,7 @@ int node_services_start(struct node *n)
     n->api = api_new(&ac);
     api_add_rpcs(n->api, node_history_rpcs, n);
     api_add_rpcs(n->api, node_findings_rpcs, n);
+    api_add_rpcs(n->api, node_migration_rpcs, n);
     NODE_EACH_FEATURE(f, n, rpcs) {
         api_add_rpcs(n->api, f->is->rpcs, f->state);
     }

@@ -5,6 +5,9 @@
 #include "server.h"
 #include "server/member/node.h"
 
+/* run.c: parses --auth-token, and logs the error. */
+int node_read_auth_token(struct node *n);
+
 /* features.c: these call the features in their order, up to the first error. */
 int node_features_open(struct node *n);
 int node_features_start(struct node *n);

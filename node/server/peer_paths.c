@@ -7,6 +7,7 @@
 #include "proto/lease.pb-c.h"
 #include "proto/proto.h"
 #include "server/membership/membership.h"
+#include "server/membership/versions.h"
 #include "server/neighbours/neighbours.h"
 #include "server/peers/forward.h"
 #include "server/repair/corruption.h"
@@ -38,9 +39,14 @@ void node_version_json(void *ctx, struct buf *out)
     struct node *n = ctx;
     buf_printf(out,
                "{\"etcdserver\":\"" ETCD_VERSION
-               "\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
+               "\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"",
                n->cluster_version ? n->cluster_version : "not_decided",
                n->cluster_version ? n->cluster_version : "unknown");
+    if (version_is_inherited(version_parse(n->cluster_version))) {
+        buf_printf(out, ",\"" VERSIONS_FOLLOWED_FIELD "\":\"%s\"",
+                   version_format(n->followed_version).text);
+    }
+    buf_append_str(out, "}");
 }
 
 static void peer_paths_answer_message(struct peer_request *rq,

@@ -11,7 +11,7 @@
 #include "server/departure/departure.h"
 #include "server/history/history.h"
 #include "server/membership/membership.h"
-#include "server/membership/publish.h"
+#include "server/membership/versions.h"
 #include "server/snapshots/snapshots.h"
 #include "server/start/boot.h"
 #include "server/store/look_ahead.h"
@@ -116,6 +116,7 @@ static void replica_callbacks_apply_other(struct node *n,
     if (e->type != RAFT_ENTRY_NORMAL) {
         bool was_member = members_find(&n->members, n->id) != NULL;
         node_apply_conf(n, e, p);
+        node_versions_changed(n);
         if (was_member && members_find(&n->members, n->id) == NULL) {
             node_removed_soon(n);
         }
@@ -191,7 +192,7 @@ static void replica_callbacks_changed(void *ctx,
         lease_demote(n->store.lessor);
     }
     if (before->role != RAFT_LEADER && now->role == RAFT_LEADER) {
-        node_version_leader(n);
+        node_versions_changed(n);
     }
 }
 

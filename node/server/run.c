@@ -17,6 +17,7 @@
 #include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
+#include "server/membership/versions.h"
 #include "server/metrics/metrics.h"
 #include "server/neighbours/neighbours.h"
 #include "server/process/restart.h"
@@ -189,7 +190,7 @@ static int run_serve(struct node *n)
     node_look_ahead_new(n);
     if (has_store) {
         node_log_listeners(n);
-        node_version_start(n); /* a new leader uses it */
+        node_versions_start(n); /* a new leader uses it */
     }
     run_start_timers(n);
     node_space_start(n);
@@ -226,7 +227,7 @@ static void run_first_check_done(struct node *n, int err)
     }
 }
 
-static int run_read_auth_token(struct node *n)
+int node_read_auth_token(struct node *n)
 {
     struct buf why = BUF_INIT(CONFIG_WHY_MAX);
     int err = auth_tokens_parse(n->config->auth_token, &n->store.tokens, &why);
@@ -248,7 +249,7 @@ static int run_start(struct node *n)
     n->store.waker = waker_new(n->loop, on_db, n);
     node_measures_new(n);
     int err = node_read_certificates(n);
-    err = err ? err : run_read_auth_token(n);
+    err = err ? err : node_read_auth_token(n);
     err = err ? err : node_initial_auth_load(n);
     node_signals_start(n);
     /* A feature may convert the data directory, so it comes first. */
@@ -256,6 +257,9 @@ static int run_start(struct node *n)
     err = err ? err : node_boot(n, node_replica_callbacks);
     if (err == 0 && !n->repair.lacks_store) {
         err = node_defragment_first(n);
+    }
+    if (err == 0 && node_versions_open(n)) {
+        boot_run_loop(n);
     }
     err = err ? err : node_services_start(n);
     if (err) {
@@ -277,6 +281,7 @@ static int run_start(struct node *n)
      * pass.
      */
     n->is_started = true;
+    n->started_ms = loop_now_ms(n->loop);
     if (HAS_BUG(LIFE_SIGNAL_LOST)) {
         n->signal = loop_caught_signal();
     }
@@ -299,7 +304,7 @@ static void run_close(struct node *n)
     node_corruption_stop(n);
     node_neighbours_stop(n);
     node_aside_stop(n);
-    node_version_stop(n);
+    node_versions_stop(n);
     /* This fails all proposals and reads, whose owners must still exist. */
     if (n->replica) {
         replica_stop(n->replica);

@@ -349,7 +349,7 @@ void node_publish_installed(struct node *n)
 {
 }
 
-void node_version_leader(struct node *n)
+void node_versions_changed(struct node *n)
 {
 }
 

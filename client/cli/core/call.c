@@ -11,6 +11,7 @@
 #include "proto/lineage.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/migration.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/times.pb-c.h"
 #include "proto/users.pb-c.h"
@@ -28,8 +29,8 @@ static const struct {
     const ProtobufCMessageDescriptor *request, *response;
     const char *path;
 } rpcs[] = {RPCS(RPC) RPCS_OF_MEMBERS(RPC) RPCS_OF_HISTORY(RPC)
-                RPCS_OF_FINDINGS(RPC) LOAD_RPCS(RPC) SEARCH_RPCS(RPC)
-                    TIMELINE_RPCS(RPC)};
+                RPCS_OF_FINDINGS(RPC) RPCS_OF_MIGRATION(RPC) LOAD_RPCS(RPC)
+                    SEARCH_RPCS(RPC) TIMELINE_RPCS(RPC)};
 
 int cli_try_call(struct cofre *c, const ProtobufCMessage *request,
                  struct cofre_reply **ret_reply)

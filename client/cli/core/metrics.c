@@ -64,16 +64,19 @@ void cli_read_all_metrics(struct cli *x, struct cli_metrics *list, size_t count,
         }
         all[i] = (struct reading){loop, &list[i],
                                   metrics_read_tls(x, &endpoint), &left};
-        httpclient_send(client, &(struct httpclient_request){
-                                    .method = "GET",
-                                    .url = "http://localhost/metrics",
-                                    .address = &endpoint.address,
-                                    .tls = all[i].tls,
-                                    .timeout_ms = timeout_ms,
-                                    .response_bytes_max = list[i].answer->max,
-                                    .done = metrics_on_response,
-                                    .ctx = &all[i],
-                                });
+        httpclient_send(
+            client,
+            &(struct httpclient_request){
+                .method = "GET",
+                .url = arena_printf(&x->flags.arena, "http://localhost%s",
+                                    list[i].path ? list[i].path : "/metrics"),
+                .address = &endpoint.address,
+                .tls = all[i].tls,
+                .timeout_ms = timeout_ms,
+                .response_bytes_max = list[i].answer->max,
+                .done = metrics_on_response,
+                .ctx = &all[i],
+            });
     }
     if (count) {
         loop_run(loop);

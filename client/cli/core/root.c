@@ -122,10 +122,11 @@ static const struct cli_command help = {
 };
 
 /* The first OWN_COMMANDS exist only under the name cofrectl. */
-enum { OWN_COMMANDS = 11 };
+enum { OWN_COMMANDS = 12 };
 static const struct cli_command *const commands[] = {&cli_quota,
                                                      &cli_init,
                                                      &cli_reclaim,
+                                                     &cli_migrate,
                                                      &cli_limit,
                                                      &cli_context,
                                                      &cli_incr,

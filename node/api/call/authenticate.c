@@ -44,9 +44,11 @@ int api_admit(struct api *a, const struct grpc_call *call)
         return api_wait_for_token(a, call);
     }
     int err = api_get_caller(a, call, &caller);
-    return err                             ? err
-           : rpc->needs == RPC_NEEDS_ADMIN ? auth_check_admin(auth, &caller)
-                                           : auth_check_known(auth, &caller);
+    if (err == 0) {
+        err = rpc->needs == RPC_NEEDS_ADMIN ? auth_check_admin(auth, &caller)
+                                            : auth_check_known(auth, &caller);
+    }
+    return api_tolerate(a, call, err);
 }
 
 void api_refuse(struct api *a, struct grpc_call *call, int err)

@@ -10,19 +10,26 @@
 #include "base/text.h"
 #include "internal.h"
 
-static bool learner_serves(const struct api_rpc *rpc)
+/* Unlike on an etcd learner, an operator can log in, and compare the hash with
+ * those of the voters. Where a login would have to wait, the error sends the
+ * client to another member. Linearizable ranges are rejected in
+ * api_kv_range(). */
+static bool learner_serves(const struct api *a, const struct grpc_call *call)
 {
-    const struct grpc_method *m = &rpc->method;
-    if (m->kind != GRPC_UNARY) {
-        return strcmp(m->path, RPC_PATH(Maintenance, Snapshot)) == 0;
+    const struct api_rpc *rpc = api_rpc_of(a, call);
+    switch (api_rpc_index(call)) {
+    case RPC_Auth_Authenticate:
+        return a->has_joined &&
+               raft_hears_leader(replica_raft(a->config.replica));
+    case RPC_KV_Range:
+    case RPC_Maintenance_HashKV:
+    case RPC_Maintenance_Snapshot:
+    case RPC_Maintenance_Status:
+        return true;
+    default:
+        return rpc->is_for_learners ||
+               strncmp(rpc->method.path, RPC_OF_Node, strlen(RPC_OF_Node)) == 0;
     }
-    /* Linearizable ranges are rejected in api_kv_range(). etcd's learners also
-     * reject HashKV, which lets an operator compare cofre with the voters. */
-    return rpc->is_for_learners ||
-           strcmp(m->path, RPC_PATH(Maintenance, Status)) == 0 ||
-           strcmp(m->path, RPC_PATH(Maintenance, HashKV)) == 0 ||
-           strncmp(m->path, RPC_OF_Node, strlen(RPC_OF_Node)) == 0 ||
-           strcmp(m->path, RPC_PATH(KV, Range)) == 0;
 }
 
 /* Txn and Alarm reject the requests that write. A renewal would keep a lock
@@ -53,7 +60,7 @@ static int api_intercept_learner(const struct api *a,
         }
         return standby_serves(call) ? 0 : API_STANDBY;
     }
-    return learner_serves(api_rpc_of(a, call)) ? 0 : API_LEARNER;
+    return learner_serves(a, call) ? 0 : API_LEARNER;
 }
 
 /* Before this member has joined, its store may lack what the client has seen on
@@ -132,7 +139,7 @@ bool api_intercept(void *ctx, struct grpc_call *call)
     bool wants_leader =
         slice_eq_str(grpc_call_metadata(call, "hasleader"), "true");
     /* Requests of KV may be large, and its methods keep what they need. */
-    if (a->kept_rpcs && grpc_call_method(call)->kind == GRPC_UNARY &&
+    if (a->keeps_any_rpc && grpc_call_method(call)->kind == GRPC_UNARY &&
         strncmp(api_rpc_of(a, call)->name, "KV/", 3) != 0) {
         api_keep_request(a, call);
     }

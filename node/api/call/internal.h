@@ -21,6 +21,7 @@ struct api_calls {
     /* Index and data of the entry whose proposal is being responded to. */
     uint64_t applying;
     struct slice applied_entry;
+    struct api_tolerated_calls tolerated;
 };
 
 enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
@@ -53,6 +54,8 @@ struct api_call {
     uint64_t requested_ms, ready_ms;
     uint64_t index;
     bool is_read;
+    bool has_guard;              /* see inherited.c */
+    struct api_recheck *recheck; /* see propose.c */
     struct waiter wait;
     /* Called after the proposal was applied without an error, or when the read
      * index is confirmed. */
@@ -122,6 +125,15 @@ void api_respond_applied(struct api_call *c);
 bool api_tenant_confirms_refusal(struct api_call *c, int err,
                                  void (*again)(struct api_call *c));
 
+/* ---- inherited.c ---- */
+/* Checks a request while there are quirks, and may replace *message by one in
+ * `arena`. API_BAD_ENCODING, and the errors of auth_check_keys(). */
+int api_inherited_prepare(struct api_call *c, const struct auth_caller *caller,
+                          uint32_t field, struct arena *arena,
+                          struct slice *message);
+/* Removes the guard's part from the response of a Txn that has one. */
+void api_inherited_drop_guard(struct buf *response);
+
 /* ---- intercept.c ---- */
 /* For on_end of streams without state of their own. */
 void api_stream_end(struct grpc_call *call);
@@ -164,5 +176,12 @@ void api_reserved_tick(struct api *a);
  * root may change. */
 int api_check_reserved(struct api *a, const struct auth_caller *caller,
                        uint32_t field, struct slice message);
+
+/* ---- tolerated.c ---- */
+/* Returns `err`, the result of authorizing the call, or 0 if the etcd release
+ * that this member follows would serve the call. */
+int api_tolerate(struct api *a, const struct grpc_call *call, int err);
+/* Records that the call is served in spite of `err`. */
+void api_note_tolerated(struct api *a, const struct grpc_call *call, int err);
 
 #endif

@@ -205,10 +205,49 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     if (err) {
         api_call_fail(c, err);
     } else {
+        if (c->has_guard) {
+            api_inherited_drop_guard(&c->out.body);
+        }
         c->proceed(c);
     }
     a->calls->applied_entry = (struct slice){NULL, 0};
     api_meter_end(a, is_work);
+}
+
+/* A request that waits for a read index; in the call's memory. */
+struct api_recheck {
+    uint32_t field;
+    struct slice message;
+    void (*proceed)(struct api_call *c);
+};
+
+static void api_propose_again(struct api_call *c)
+{
+    api_propose(c, c->recheck->field, c->recheck->message, c->recheck->proceed);
+}
+
+/* A follower may lack the entry that has granted a permission, so it denies a
+ * request only after a read index. */
+static void api_propose_inherited(struct api_call *c,
+                                  const struct auth_caller *caller,
+                                  uint32_t field, struct slice message,
+                                  void (*proceed)(struct api_call *c))
+{
+    struct arena arena;
+    arena_init(&arena);
+    int err = api_inherited_prepare(c, caller, field, &arena, &message);
+    if (err == 0) {
+        api_propose_as(c, caller, field, message, proceed);
+    } else if (c->is_read || api_is_leader(c->api)) {
+        api_call_fail(c, err);
+    } else {
+        struct arena *own = grpc_call_arena(c->call);
+        c->recheck = arena_alloc(own, sizeof *c->recheck);
+        *c->recheck =
+            (struct api_recheck){field, arena_slice(own, message), proceed};
+        api_read(c, api_propose_again);
+    }
+    arena_release(&arena);
 }
 
 void api_propose(struct api_call *c, uint32_t field, struct slice message,
@@ -222,8 +261,11 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
     if (err == 0 && caller.user.size) {
         err = api_check_reserved(c->api, &caller, field, message);
     }
+    c->has_guard = false;
     if (err) {
         api_call_fail(c, err);
+    } else if (apply_quirks(c->api->config.apply)) {
+        api_propose_inherited(c, &caller, field, message, proceed);
     } else {
         api_propose_as(c, &caller, field, message, proceed);
     }

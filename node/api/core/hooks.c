@@ -43,7 +43,7 @@ void api_add_hooks(struct api *a, const struct api_hooks *hooks, void *state)
             a->methods[i].on_message = api_hooks_on_message;
         }
         if (hooks->keeps && hooks->keeps(state, a->rpcs[i]->name)) {
-            a->kept_rpcs |= UINT64_C(1) << i;
+            a->keeps_rpc[i] = a->keeps_any_rpc = true;
         }
     }
     a->keeps_expiries |= hooks->keeps && hooks->keeps(state, API_LEASE_EXPIRED);
@@ -81,7 +81,7 @@ void *api_attached(struct grpc_call *call, const void *owner)
 
 static bool api_hooks_keep(const struct api *a, const struct grpc_call *call)
 {
-    return a->kept_rpcs >> (grpc_call_method(call) - a->methods) & 1;
+    return a->keeps_rpc[grpc_call_method(call) - a->methods];
 }
 
 void api_keep_request(const struct api *a, struct grpc_call *call)

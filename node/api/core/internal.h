@@ -78,8 +78,8 @@ struct api {
     void *rpc_states[API_RPCS_MAX];
     uint32_t method_count;
     struct api_hooked hooked[API_HOOK_KINDS][API_HOOKED_MAX + 1];
-    uint64_t kept_rpcs; /* a bit for each index; see api_hooks.keeps */
-    bool keeps_expiries;
+    bool keeps_rpc[API_RPCS_MAX]; /* see api_hooks.keeps */
+    bool keeps_any_rpc, keeps_expiries;
     int failure; /* API_* or ERR_* of the call being ended; 0: none */
     uint64_t refused_count; /* calls ended with API_TOO_MANY_REQUESTS */
     struct buf refusal;     /* the text of the last API_OVER_LIMIT */

@@ -374,7 +374,8 @@ void api_keepalive(struct grpc_call *call, struct slice message)
         api_fail_unmarshal(call);
         return;
     }
-    int err = api_authorize_lease(s->api, call, id, AUTH_WRITE);
+    int err = api_tolerate(s->api, call,
+                           api_authorize_lease(s->api, call, id, AUTH_WRITE));
     if (err) {
         api_fail(call, err);
         return;

@@ -354,6 +354,7 @@ static void lease_serve_list(struct api_call *c)
     for (size_t i = 0; i < count && err == 0; i++) {
         err = apply_check_lease(a->config.apply, &caller, ids[i], AUTH_READ);
     }
+    err = api_tolerate(a, call, err);
     for (size_t i = 0; i < count && err == 0; i++) {
         uint8_t status[1 + VARINT_SIZE_MAX];
         uint8_t *end = proto_u64(status, LEASE_STATUS_ID, (uint64_t)ids[i]);

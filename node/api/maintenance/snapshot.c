@@ -71,7 +71,13 @@ static void snapshot_send_blob(struct snapshot *s, struct slice blob,
     uint8_t *to =
         proto_u64(message, SNAPSHOT_RESPONSE_REMAINING_BYTES, remaining);
     to = proto_copy(proto_head(to, SNAPSHOT_RESPONSE_BLOB, blob.size), blob);
-    struct slice version = slice_str(ETCD_STORAGE_VERSION);
+    const struct api_callbacks *callbacks = &s->api->config.callbacks;
+    struct version cluster =
+        version_parse(callbacks->cluster_version(callbacks->ctx));
+    struct version_text series = version_format(
+        version_is_inherited(cluster) ? version_series(cluster)
+                                      : version_parse(ETCD_STORAGE_VERSION));
+    struct slice version = slice_str(series.text);
     to = proto_copy(proto_head(to, SNAPSHOT_RESPONSE_VERSION, version.size),
                     version);
     grpc_send_bytes(s->stream->call, slice_of(message, (size_t)(to - message)),

@@ -39,42 +39,22 @@ static char *path_of(struct peer_server *s)
 
 /* ---- common checks for /raft paths ---- */
 
-/* Parses a semantic version such as "3.7.1" or "3.7.0-rc.1". */
-static bool parse_version(const char *text, uint32_t ret[3])
+/* A missing field counts as 2.0.0. */
+static struct version version_field(const struct peer_server *s,
+                                    const char *name)
 {
-    for (int i = 0; i < 3; i++) {
-        uint64_t v = 0;
-        const char *start = text;
-        while (*text >= '0' && *text <= '9' && v < 1000000) {
-            v = v * 10 + (uint64_t)(*text++ - '0');
-        }
-        if (text == start || (i < 2 && *text++ != '.')) {
-            return false;
-        }
-        ret[i] = (uint32_t)v;
-    }
-    return *text == 0 || *text == '-' || *text == '+';
-}
-
-/* Major and minor version as one number. A missing field counts as 2.0.0; -1:
- * malformed. */
-static int64_t version_field(const struct peer_server *s, const char *name)
-{
-    uint32_t v[3] = {2, 0, 0};
-    if (http1_has_field(&s->http, name) &&
-        !parse_version(http1_field(&s->http, name), v)) {
-        return -1;
-    }
-    return (int64_t)v[0] << 32 | v[1];
+    return version_series(version_parse(http1_has_field(&s->http, name)
+                                            ? http1_field(&s->http, name)
+                                            : "2.0.0"));
 }
 
 static bool is_compatible(const struct peer_server *s)
 {
-    static const int64_t own = (int64_t)3 << 32 | 7;
-    static const int64_t own_min = (int64_t)3 << 32;
-    int64_t server = version_field(s, "X-Server-Version");
-    int64_t least = version_field(s, "X-Min-Cluster-Version");
-    return server >= own_min && least >= 0 && least <= own;
+    struct version server = version_field(s, "X-Server-Version");
+    struct version least = version_field(s, "X-Min-Cluster-Version");
+    return !version_is_less(server, version_parse(PEER_MIN_CLUSTER_VERSION)) &&
+           version_is_known(least) &&
+           !version_is_less(version_parse(ETCD_VERSION), least);
 }
 
 static bool is_of_cluster(const struct peer_server *s)

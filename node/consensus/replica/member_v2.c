@@ -56,7 +56,8 @@ int members_from_v2(struct slice json, struct members *ret_members,
                     bool *ret_has_keys)
 {
     struct members ms = {0};
-    json_t *store = json_loadb((const char *)json.data, json.size, 0, NULL);
+    json_t *store =
+        json_loadb((const char *)json.data, json.size, JSON_ALLOW_NUL, NULL);
     const json_t *root = json_object_get(store, "Root");
     const json_t *cluster = member_v2_child(root, "0");
     json_t *list =
@@ -153,9 +154,7 @@ struct bytes *members_to_v2(const struct members *ms, const char *version)
         snprintf(id, sizeof id, "%" PRIx64, ms->removed[i]);
         member_v2_add_node(removed, id);
     }
-    if (version) {
-        member_v2_add_value(cluster, "version", slice_str(version));
-    }
+    member_v2_add_value(cluster, "version", slice_str(version));
     struct bytes *json = bytes_new(json_dumpb(store, NULL, 0, JSON_COMPACT));
     json_dumpb(store, (char *)json->data, json->size, JSON_COMPACT);
     json_decref(store);

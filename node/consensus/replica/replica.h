@@ -104,8 +104,8 @@ int members_from_json(struct slice json, struct members *ret_members);
  * ERR_INVALID: it has no valid list of members. */
 int members_from_v2(struct slice json, struct members *ret_members,
                     bool *ret_has_keys);
-/* Returns the JSON of a v2 store with these members and this cluster version,
- * which may be NULL. */
+/* Returns the JSON of a v2 store with these members and this cluster version.
+ */
 struct bytes *members_to_v2(const struct members *ms, const char *version);
 
 /* ---- membership changes ---- */

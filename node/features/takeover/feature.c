@@ -7,6 +7,15 @@
 #include "datadir/datadir.h"
 #include "features/feature.h"
 
+static struct restore_etcd takeover_source(const struct config *c)
+{
+    return (struct restore_etcd){
+        .data_dir = c->data_dir,
+        .wal_dir = c->wal_dir,
+        .learners_max = c->max_learners,
+    };
+}
+
 static int takeover_convert(struct node *n, const struct restore_etcd *etcd)
 {
     struct restore_taken taken;
@@ -36,11 +45,7 @@ static int takeover_open(void *state)
 {
     struct node *n = *(struct node **)state;
     const struct config *c = node_config(n);
-    const struct restore_etcd etcd = {
-        .data_dir = c->data_dir,
-        .wal_dir = c->wal_dir,
-        .learners_max = c->max_learners,
-    };
+    const struct restore_etcd etcd = takeover_source(c);
     struct restore_taken taken;
     char *db = mem_printf("%s/snap/db", node_directory(n));
     bool is_etcd = access(db, F_OK) == 0;
@@ -62,6 +67,30 @@ static int takeover_open(void *state)
     return takeover_convert(n, &etcd);
 }
 
+static int takeover_check(const struct config *c)
+{
+    const struct restore_etcd etcd = takeover_source(c);
+    struct restore_taken taken;
+    int err = restore_preview_take_over(&etcd, &taken);
+    if (err) {
+        log_error("cannot take over the etcd data directory",
+                  LOG_STR("error", restore_error_text()));
+        return err;
+    }
+    if (taken.has_v2_keys) {
+        log_warn("the data directory has keys of the v2 API, or had some "
+                 "recently; they will not be migrated");
+    }
+    log_info("the etcd data directory can be taken over",
+             LOG_STR("data-dir", c->data_dir));
+    return 0;
+}
+
+static int takeover_run_check(int argc, char **argv)
+{
+    return node_check_settings(argc, argv, takeover_check);
+}
+
 static int takeover_configure(struct config *c, struct buf *why)
 {
     return config_check_word(c, "take-over", "allow, refuse", why);
@@ -69,6 +98,13 @@ static int takeover_configure(struct config *c, struct buf *why)
 
 const struct feature takeover_feature = {
     .state_bytes = sizeof(struct node *),
+    .commands =
+        (const struct feature_command[]){{"check-takeover", takeover_run_check},
+                                         {NULL}},
+    .usage =
+        "  cofre check-takeover [flags]\n"
+        "    Check an etcd member's settings and data, and change nothing.\n"
+        "\n",
     .configure = takeover_configure,
     .open = takeover_open,
 };

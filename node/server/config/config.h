@@ -162,6 +162,7 @@ struct config {
     bool listen_client_given; /* by a flag or variable */
     bool advertise_client_given;
     bool has_file;         /* the settings are those of a configuration file */
+    bool is_dry_run;       /* see config_load_dry_run() */
     bool has_log_file;     /* --log-outputs names a file */
     char *shown_arguments; /* the command line as JSON, without secrets */
 };
@@ -197,6 +198,9 @@ enum config_action {
  */
 enum config_action config_load(int argc, char **argv, struct config *c,
                                int *ret_status);
+/* The same, but the log stays on standard error, and no file is created. */
+enum config_action config_load_dry_run(int argc, char **argv, struct config *c,
+                                       int *ret_status);
 void config_release(struct config *c);
 
 /* Timeout of a request that needs a majority; it allows for an election. */

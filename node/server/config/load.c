@@ -278,8 +278,8 @@ static int config_load_read_sources(struct config *c, struct buf *why)
     return err;
 }
 
-enum config_action config_load(int argc, char **argv, struct config *c,
-                               int *ret_status)
+static enum config_action config_load_as(bool is_dry_run, int argc, char **argv,
+                                         struct config *c, int *ret_status)
 {
     *c = (struct config){0};
     if (argc > 1 && strcmp(argv[1], "--print-variables") == 0) {
@@ -312,7 +312,8 @@ enum config_action config_load(int argc, char **argv, struct config *c,
         err = config_load_read_sources(c, &why);
     }
     config_load_note_origins(c);
-    if (err == 0) {
+    c->is_dry_run = is_dry_run;
+    if (err == 0 && !is_dry_run) {
         err = config_open_log(c, &why);
     }
     c->shown_arguments = config_shown_arguments(argc, argv);
@@ -331,4 +332,16 @@ enum config_action config_load(int argc, char **argv, struct config *c,
     }
     buf_release(&why);
     return err ? CONFIG_EXIT : CONFIG_RUN;
+}
+
+enum config_action config_load(int argc, char **argv, struct config *c,
+                               int *ret_status)
+{
+    return config_load_as(false, argc, argv, c, ret_status);
+}
+
+enum config_action config_load_dry_run(int argc, char **argv, struct config *c,
+                                       int *ret_status)
+{
+    return config_load_as(true, argc, argv, c, ret_status);
 }

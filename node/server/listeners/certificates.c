@@ -51,9 +51,11 @@ static int certificates_make_own(const struct config *c, bool is_peer,
     uint32_t count = certificates_list_hosts(lists, urls, hosts);
     char *dir =
         mem_printf("%s/fixtures/%s", c->data_dir, is_peer ? "peer" : "client");
-    int err =
-        pki_self_signed(dir, hosts, count,
-                        (uint32_t)c->self_signed_cert_validity, is_peer, why);
+    int err = c->is_dry_run
+                  ? 0
+                  : pki_self_signed(dir, hosts, count,
+                                    (uint32_t)c->self_signed_cert_validity,
+                                    is_peer, why);
     ret_files->cert_file = mem_printf("%s/cert.pem", dir);
     ret_files->key_file = mem_printf("%s/key.pem", dir);
     free(dir);

@@ -90,7 +90,8 @@ struct node {
     bool has_joined;       /* see node_check_joined() */
     bool has_taken_over;   /* this start has converted an etcd data directory */
     char *cluster_version; /* NULL: not decided yet */
-    char *downgrade_target; /* NULL: no downgrade is under way */
+    struct version followed_version; /* see membership/versions.h */
+    char *downgrade_target;          /* NULL: no downgrade is under way */
 
     /* The services for clients, see api_callbacks.c and admin_callbacks.c. */
     struct api *api;
@@ -110,7 +111,8 @@ struct node {
     /* The loop, see run.c and leadership/stop.c. */
     struct pass_hook pass;
     struct timer *tick;
-    bool is_started; /* a signal stops the member in order */
+    uint64_t started_ms; /* on the loop's clock */
+    bool is_started;     /* a signal stops the member in order */
     bool stopping;
     bool restarts; /* the process executes itself again after the stop */
     int exit_status;
@@ -137,7 +139,7 @@ struct node {
     struct node_survey *survey;
     struct node_trim *trim;      /* NULL: before its first use */
     uint64_t short_log_until_ms; /* see node_fit_log() */
-    struct node_cluster_version *version;
+    struct node_versions *versions;
     struct replica_proposal witness_removal;
     bool is_removing_witness;
 

@@ -23,13 +23,21 @@ void node_check_joined(struct node *n)
     }
 }
 
+enum { ROW_KEY_BYTES = 17 };
+
+static struct slice conf_row_key(uint64_t id, char text[ROW_KEY_BYTES])
+{
+    snprintf(text, ROW_KEY_BYTES, "%" PRIx64, id);
+    return slice_str(text);
+}
+
 static void conf_stage_row(struct kvdb *db, const struct member *m)
 {
     struct buf json = BUF_INIT(1 << 20);
-    char key[24];
-    snprintf(key, sizeof key, "%lx", (unsigned long)m->id);
+    char key[ROW_KEY_BYTES];
     member_to_json(m, true, &json);
-    kvdb_stage_put(db, KVDB_MEMBERS, slice_str(key), buf_slice(&json));
+    kvdb_stage_put(db, KVDB_MEMBERS, conf_row_key(m->id, key),
+                   buf_slice(&json));
     buf_release(&json);
 }
 
@@ -40,12 +48,12 @@ void node_stage_member_row(struct node *n, const struct member *m)
 
 static bool conf_row_is_standby(struct kvdb *db, uint64_t id)
 {
-    char key[24];
+    char key[ROW_KEY_BYTES];
     struct slice row;
     struct member m = {0};
-    snprintf(key, sizeof key, "%lx", (unsigned long)id);
-    bool is_standby = kvdb_get(db, KVDB_MEMBERS, slice_str(key), &row) == 0 &&
-                      member_from_json(row, &m, NULL) == 0 && m.is_standby;
+    bool is_standby =
+        kvdb_get(db, KVDB_MEMBERS, conf_row_key(id, key), &row) == 0 &&
+        member_from_json(row, &m, NULL) == 0 && m.is_standby;
     member_release(&m);
     return is_standby;
 }
@@ -144,10 +152,9 @@ static void conf_log_removed(const struct node *n, const struct member *m)
 
 static void conf_drop(struct node *n, uint64_t id)
 {
-    char key[24];
-    snprintf(key, sizeof key, "%lx", (unsigned long)id);
-    kvdb_stage_del(n->store.db, KVDB_MEMBERS, slice_str(key));
-    kvdb_stage_put(n->store.db, KVDB_MEMBERS_REMOVED, slice_str(key),
+    char key[ROW_KEY_BYTES];
+    kvdb_stage_del(n->store.db, KVDB_MEMBERS, conf_row_key(id, key));
+    kvdb_stage_put(n->store.db, KVDB_MEMBERS_REMOVED, conf_row_key(id, key),
                    slice_str("removed"));
     conf_log_removed(n, members_find(&n->members, id));
     if (n->peers && id != n->id) {

@@ -1,13 +1,12 @@
 /*
  * Proposes what the cluster has to know of a member: its name and client URLs
  * after each start, and, on the leader, the cluster version that
- * cluster_version.c decides on. When both are applied here, the member is ready
+ * versions.c decides on. When both are applied here, the member is ready
  * to serve.
  *
  * An etcd 3.4 member crashes when it applies one of these entries. So unless
  * the cluster version excludes such members, their versions are queried first.
  */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/err.h"
@@ -15,6 +14,7 @@
 #include "proto/internal.pb-c.h"
 #include "publish.h"
 #include "server/member/node.h"
+#include "versions.h"
 
 struct publication {
     struct replica_proposal base;
@@ -33,7 +33,7 @@ struct node_publish {
 };
 
 /* The first version that can apply all entries of cofre. */
-static const struct version_number first_supported = {3, 5};
+static const struct version first_supported = {3, 5};
 
 static void publish_propose(struct publication *s, Pb__InternalRaftRequest *rq,
                             void (*done)(struct replica_proposal *p, int err))
@@ -174,17 +174,15 @@ static void publish_version_done(struct replica_proposal *p, int err)
     container_of(p, struct publication, base)->is_waiting = false;
 }
 
-void node_publish_version(struct node *n, struct version_number to)
+void node_publish_version(struct node *n, struct version to)
 {
     struct node_publish *p = n->publish;
     if (p == NULL || p->version.is_waiting) {
         return;
     }
-    char text[32];
-    snprintf(text, sizeof text, "%" PRIu32 ".%" PRIu32 ".0", to.major,
-             to.minor);
+    struct version_text text = version_format(to);
     Pbm__ClusterVersionSetRequest set = PBM__CLUSTER_VERSION_SET_REQUEST__INIT;
-    set.ver = text;
+    set.ver = text.text;
     Pb__InternalRaftRequest rq = PB__INTERNAL_RAFT_REQUEST__INIT;
     rq.cluster_version_set = &set;
     publish_propose(&p->version, &rq, publish_version_done);
@@ -194,10 +192,8 @@ void node_publish_version(struct node *n, struct version_number to)
  * could misinterpret the messages of the other members. */
 static void publish_check_version(const struct node *n, const char *version)
 {
-    struct version_number own, cluster;
-    version_parse(ETCD_VERSION, &own);
-    if (version_parse(version, &cluster) == 0 &&
-        version_is_less(own, cluster)) {
+    if (version_is_less(version_parse(ETCD_VERSION),
+                        version_series(version_parse(version)))) {
         log_fatal("invalid downgrade; server version is lower than determined "
                   "cluster version",
                   LOG_ID("local-member-id", n->id),
@@ -238,20 +234,18 @@ void node_publish_start(struct node *n)
 void node_publish_check(struct node *n)
 {
     struct node_publish *p = n->publish;
-    struct version_number cluster;
     if (p == NULL || !p->is_checking) {
         return;
     }
-    if (version_parse(n->cluster_version, &cluster) == 0 &&
-        !version_is_less(cluster, first_supported)) {
+    if (!version_is_less(version_parse(n->cluster_version), first_supported)) {
         p->is_checking = false;
         publish_propose_attributes(n);
     } else if (members_find(&n->members, n->id)) {
-        node_version_query(n);
+        node_versions_refresh(n);
     }
 }
 
-void node_publish_checked(struct node *n, struct version_number least)
+void node_publish_checked(struct node *n, struct version least)
 {
     struct node_publish *p = n->publish;
     if (p == NULL || !p->is_checking || n->stopping ||

@@ -54,10 +54,12 @@ void node_offer_snapshot(struct node *n)
         raft_compact(raft, n->raised_index);
     } else if (end > now.first_index + slack) {
         raft_compact(raft, end);
-    } else if (now.first_index == 1 &&
-               limits_revision(apply_limits(n->store.apply))) {
+    } else if (now.first_index == 1 && index &&
+               (limits_revision(apply_limits(n->store.apply)) ||
+                version_is_known(n->followed_version))) {
         /* A new member then gets a snapshot. It may be an etcd member, which
-         * cannot apply the entries that have set limits. */
+         * cannot apply the entries that have set limits, or may not follow the
+         * release by whose rules the old entries were applied. */
         raft_compact(raft, 1);
     }
 }

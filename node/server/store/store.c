@@ -75,14 +75,26 @@ static int store_read_members(struct node *n)
     return err;
 }
 
+static void store_follow_version(struct node *n)
+{
+    apply_follow_etcd(n->store.apply, version_parse(n->cluster_version),
+                      n->followed_version);
+}
+
+/* etcd 3.5 has no storage version, and cannot be upgraded if it finds one. */
 static void store_on_version(void *ctx, const char *version)
 {
     struct node *n = ctx;
     kvdb_stage_put(n->store.db, KVDB_CLUSTER, slice_str("clusterVersion"),
                    slice_str(version));
-    kvdb_stage_put(n->store.db, KVDB_META, slice_str("storageVersion"),
-                   slice_str(version));
+    if (version_is_less(version_parse(version), (struct version){3, 6, 0})) {
+        kvdb_stage_del(n->store.db, KVDB_META, slice_str("storageVersion"));
+    } else {
+        kvdb_stage_put(n->store.db, KVDB_META, slice_str("storageVersion"),
+                       slice_str(version));
+    }
     node_set_cluster_version(n, version);
+    store_follow_version(n);
 }
 
 static void store_on_attributes(void *ctx, uint64_t id,
@@ -273,7 +285,9 @@ int node_store_open(struct node *n)
     if (err == 0) {
         err = store_connect_apply(n);
     }
-    if (err) {
+    if (err == 0) {
+        store_follow_version(n);
+    } else {
         log_error(
             "the store cannot be read; restore this member from a "
             "snapshot, or save the readable keys with `cofrectl store repair`",

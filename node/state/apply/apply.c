@@ -345,7 +345,7 @@ int apply_entry(struct apply *a, uint64_t index, uint64_t term,
     struct apply_out unwanted;
     apply_out_init(&unwanted);
     struct apply_out *to = out ? out : &unwanted;
-    a->who = e.who;
+    a->who = a->quirks ? apply_caller_of(a, e.kind, e.who) : e.who;
     a->has_client = out != NULL;
     a->response_err = 0;
     arena_reset(&a->arena);

@@ -21,6 +21,7 @@
 #include "auth/auth.h"
 #include "base/buf.h"
 #include "base/slice.h"
+#include "base/version.h"
 #include "kvdb/kvdb.h"
 #include "lease/lease.h"
 #include "limit/limit.h"
@@ -132,6 +133,40 @@ void apply_each_lease(struct slice data,
 /* The request id inside a normal entry; 0: none. */
 uint64_t apply_request_id(struct slice data);
 
+/* ---- quirks.c: how older releases of etcd differ from 3.7 ---- */
+
+enum apply_quirk {
+    /* A permission may have an empty key, or an end before its key. */
+    QUIRK_ANY_PERMISSION_RANGE = 1 << 0,
+    /* Even root needs the current auth revision to revoke a lease with keys. */
+    QUIRK_REVOKE_CHECKS_ROOT = 1 << 1,
+    /* Status needs no user. */
+    QUIRK_OPEN_STATUS = 1 << 2,
+    /* Nor do the lease calls, the lists of members and alarms, and Compact. */
+    QUIRK_OPEN_CALLS = 1 << 3,
+    /* A nested Txn needs no permissions. */
+    QUIRK_NESTED_UNCHECKED = 1 << 4,
+    /* A put in a Txn needs no permissions for its lease, or for prev_kv. */
+    QUIRK_TXN_LEASE_UNCHECKED = 1 << 5,
+    QUIRK_TXN_PREV_KV_UNCHECKED = 1 << 6,
+    /* A NOSPACE alarm does not stop the puts of a nested Txn. */
+    QUIRK_NESTED_WITHOUT_COST = 1 << 7,
+    /* During an alarm, no entry needs permissions. */
+    QUIRK_ALARM_ENDS_CHECKS = 1 << 8,
+    /* Members other than the proposer drop the ranges of the outermost Txn, so
+     * neither their permissions nor their revisions reject it. */
+    QUIRK_TXN_RANGES_UNCHECKED = 1 << 9,
+    /* An explicitly empty range_end selects all following keys, and a field
+     * with the wrong wire type crashes the member. etcd encodes each request
+     * again, so its own entries contain neither. */
+    QUIRK_OLD_DECODER = 1 << 10,
+};
+/* Adopts the quirks of the release `etcd`, which may be unknown, if the cluster
+ * version is inherited. Otherwise there are none. */
+void apply_follow_etcd(struct apply *a, struct version cluster,
+                       struct version etcd);
+uint32_t apply_quirks(const struct apply *a);
+
 /* ---- reads, called by api between entries ---- */
 
 /*
@@ -214,9 +249,11 @@ void apply_compare_end(struct apply_compare_job *job);
 int apply_check_txn(struct apply *a, const struct auth_caller *who,
                     const Pb__TxnRequest *txn);
 /* The same without the leases, whose keys may change before the Txn is applied.
- * A Txn that fails this check will be rejected when it is applied. */
+ * A Txn that fails this check will be rejected. */
 int apply_check_txn_keys(struct apply *a, const struct auth_caller *who,
                          const Pb__TxnRequest *txn);
+int apply_check_delete(struct apply *a, const struct auth_caller *who,
+                       const Pb__DeleteRangeRequest *request);
 /* Checks that the caller has `right` on all keys of the lease; root always has.
  */
 int apply_check_lease(struct apply *a, const struct auth_caller *who,

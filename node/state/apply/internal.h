@@ -14,6 +14,7 @@ struct apply {
     struct auth *auth;
     struct limits *limits;
     struct auth_caller who; /* user who proposed the current entry */
+    uint32_t quirks;        /* bits of enum apply_quirk */
     struct apply_alarm *alarms;
     size_t alarm_count;
     uint32_t nospace_count;
@@ -51,6 +52,12 @@ int apply_alarms_load(struct apply *a);
 int apply_may_put(struct apply *a, const struct proto_put *put);
 int apply_may_delete(struct apply *a, const struct auth_caller *who,
                      const struct proto_delete *del);
+int apply_may_txn(struct apply *a, const Pb__TxnRequest *txn);
+int apply_may_revoke(struct apply *a, int64_t lease);
+
+/* quirks.c: the user whose permissions decide about an entry of this kind. */
+struct auth_caller apply_caller_of(const struct apply *a, uint32_t kind,
+                                   struct auth_caller proposer);
 
 /* range.c */
 int apply_check_range(struct apply *a, const struct proto_range *range);

@@ -59,8 +59,7 @@ int apply_lease_revoke(struct apply *a, struct slice message,
     if (decode_numbers(message, numbers)) {
         return ERR_CORRUPT;
     }
-    out->err = apply_check_lease(a, &a->who, numbers[LEASE_REVOKE_REQUEST_ID],
-                                 AUTH_WRITE);
+    out->err = apply_may_revoke(a, numbers[LEASE_REVOKE_REQUEST_ID]);
     if (out->err) {
         return 0;
     }

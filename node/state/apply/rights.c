@@ -51,13 +51,33 @@ int apply_may_delete(struct apply *a, const struct auth_caller *who,
     return err;
 }
 
+int apply_check_delete(struct apply *a, const struct auth_caller *who,
+                       const Pb__DeleteRangeRequest *request)
+{
+    struct proto_delete del;
+    apply_delete_of(request, &del);
+    return apply_may_delete(a, who, &del);
+}
+
+int apply_may_revoke(struct apply *a, int64_t lease)
+{
+    struct slice key;
+    int err = a->quirks & QUIRK_REVOKE_CHECKS_ROOT &&
+                      lease_seek_key(a->lessor, lease, slice_str(""), &key)
+                  ? auth_check_keys(a->auth, &a->who, AUTH_WRITE, key, one_key)
+                  : 0;
+    return err ? err : apply_check_lease(a, &a->who, lease, AUTH_WRITE);
+}
+
+/* ---- Txn; `quirks` names the checks to leave out ---- */
+
 static int apply_rights_check_ops(struct apply *a,
                                   const struct auth_caller *who,
                                   Pb__RequestOp **ops, size_t count,
-                                  bool with_leases);
+                                  uint32_t quirks);
 
 static int check_txn(struct apply *a, const struct auth_caller *who,
-                     const Pb__TxnRequest *txn, bool with_leases)
+                     const Pb__TxnRequest *txn, uint32_t quirks)
 {
     int err = 0;
     for (size_t i = 0; i < txn->n_compare && err == 0; i++) {
@@ -67,31 +87,35 @@ static int check_txn(struct apply *a, const struct auth_caller *who,
     }
     err = err ? err
               : apply_rights_check_ops(a, who, txn->success, txn->n_success,
-                                       with_leases);
+                                       quirks);
     return err ? err
                : apply_rights_check_ops(a, who, txn->failure, txn->n_failure,
-                                        with_leases);
+                                        quirks);
 }
 
 static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
-                                 const Pb__RequestOp *op, bool with_leases)
+                                 const Pb__RequestOp *op, uint32_t quirks)
 {
     struct proto_put put;
-    struct proto_delete del;
     switch (op->request_case) {
     case PB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return auth_check_keys(a->auth, who, AUTH_READ,
-                               proto_slice(op->request_range->key),
-                               proto_slice(op->request_range->range_end));
+        return quirks & QUIRK_TXN_RANGES_UNCHECKED
+                   ? 0
+                   : auth_check_keys(a->auth, who, AUTH_READ,
+                                     proto_slice(op->request_range->key),
+                                     proto_slice(op->request_range->range_end));
     case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
         apply_put_of(op->request_put, &put);
-        put.lease = with_leases ? put.lease : 0;
+        put.lease = quirks & QUIRK_TXN_LEASE_UNCHECKED ? 0 : put.lease;
+        put.prev_kv = put.prev_kv && !(quirks & QUIRK_TXN_PREV_KV_UNCHECKED);
         return check_put(a, who, &put);
     case PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        apply_delete_of(op->request_delete_range, &del);
-        return apply_may_delete(a, who, &del);
+        return apply_check_delete(a, who, op->request_delete_range);
     case PB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        return check_txn(a, who, op->request_txn, with_leases);
+        return quirks & QUIRK_NESTED_UNCHECKED
+                   ? 0
+                   : check_txn(a, who, op->request_txn,
+                               quirks & ~(uint32_t)QUIRK_TXN_RANGES_UNCHECKED);
     default:
         return 0;
     }
@@ -100,23 +124,30 @@ static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
 static int apply_rights_check_ops(struct apply *a,
                                   const struct auth_caller *who,
                                   Pb__RequestOp **ops, size_t count,
-                                  bool with_leases)
+                                  uint32_t quirks)
 {
     int err = 0;
     for (size_t i = 0; i < count && err == 0; i++) {
-        err = apply_rights_check_op(a, who, ops[i], with_leases);
+        err = apply_rights_check_op(a, who, ops[i], quirks);
     }
     return err;
+}
+
+int apply_may_txn(struct apply *a, const Pb__TxnRequest *txn)
+{
+    return auth_is_on(a->auth) ? check_txn(a, &a->who, txn, a->quirks) : 0;
 }
 
 int apply_check_txn(struct apply *a, const struct auth_caller *who,
                     const Pb__TxnRequest *txn)
 {
-    return auth_is_on(a->auth) ? check_txn(a, who, txn, true) : 0;
+    return auth_is_on(a->auth) ? check_txn(a, who, txn, 0) : 0;
 }
 
 int apply_check_txn_keys(struct apply *a, const struct auth_caller *who,
                          const Pb__TxnRequest *txn)
 {
-    return auth_is_on(a->auth) ? check_txn(a, who, txn, false) : 0;
+    return auth_is_on(a->auth)
+               ? check_txn(a, who, txn, QUIRK_TXN_LEASE_UNCHECKED)
+               : 0;
 }

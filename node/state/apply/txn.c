@@ -62,26 +62,32 @@ uint64_t apply_cost_put(struct slice key, struct slice value)
     return APPLY_COST_PUT + key.size + value.size;
 }
 
-static uint64_t cost_branch(Pb__RequestOp *const *ops, size_t count)
+static uint64_t cost_branch(struct branch b, bool with_nested)
 {
     uint64_t cost = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            const Pb__PutRequest *put = ops[i]->request_put;
+    for (size_t i = 0; i < b.count; i++) {
+        const Pb__RequestOp *op = b.ops[i];
+        if (op->request_case == PB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            const Pb__PutRequest *put = op->request_put;
             cost += APPLY_COST_PUT + put->key.len + put->value.len;
-        } else if (ops[i]->request_case ==
-                   PB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            cost += apply_cost_txn(ops[i]->request_txn);
+        } else if (op->request_case == PB__REQUEST_OP__REQUEST_REQUEST_TXN &&
+                   with_nested) {
+            cost += apply_cost_txn(op->request_txn);
         }
     }
     return cost;
 }
 
+static uint64_t cost_branches(const Pb__TxnRequest *txn, bool with_nested)
+{
+    uint64_t success = cost_branch(branch_of(txn, true), with_nested);
+    uint64_t failure = cost_branch(branch_of(txn, false), with_nested);
+    return success > failure ? success : failure;
+}
+
 uint64_t apply_cost_txn(const Pb__TxnRequest *txn)
 {
-    uint64_t success = cost_branch(txn->success, txn->n_success);
-    uint64_t failure = cost_branch(txn->failure, txn->n_failure);
-    return success > failure ? success : failure;
+    return cost_branches(txn, true);
 }
 
 /* ---- phase 1: comparisons ---- */
@@ -119,6 +125,8 @@ static int apply_txn_compare(struct txn_run *run, const Pb__TxnRequest *txn)
 /* ---- phase 2: checks ---- */
 static int apply_txn_check(struct txn_run *run, const Pb__TxnRequest *txn)
 {
+    bool checks_ranges =
+        run->at > 0 || !(run->a->quirks & QUIRK_TXN_RANGES_UNCHECKED);
     struct branch b = branch_of(txn, run->path[run->at++]);
     int err = 0;
     for (size_t i = 0; i < b.count && err == 0; i++) {
@@ -128,7 +136,7 @@ static int apply_txn_check(struct txn_run *run, const Pb__TxnRequest *txn)
         switch (op->request_case) {
         case PB__REQUEST_OP__REQUEST_REQUEST_RANGE:
             apply_range_of(op->request_range, &range);
-            err = apply_check_range(run->a, &range);
+            err = checks_ranges ? apply_check_range(run->a, &range) : 0;
             break;
         case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
             apply_put_of(op->request_put, &put);
@@ -278,12 +286,13 @@ int apply_txn(struct apply *a, struct slice message, struct apply_out *out)
     if (!txn) {
         return ERR_CORRUPT;
     }
-    uint64_t cost = apply_cost_txn(txn);
+    uint64_t cost =
+        cost_branches(txn, !(a->quirks & QUIRK_NESTED_WITHOUT_COST));
     if (cost && a->nospace_count) {
         out->err = ERR_NO_SPACE;
         return 0;
     }
-    out->err = apply_check_txn(a, &a->who, txn);
+    out->err = apply_may_txn(a, txn);
     if (out->err) {
         return 0;
     }

@@ -451,6 +451,11 @@ static bool is_range(const struct auth_permission *p)
            (p->end.size == 0 || is_open || slice_cmp(p->key, p->end) < 0);
 }
 
+void auth_accept_any_range(struct auth *a, bool is_on)
+{
+    a->accepts_any_range = is_on;
+}
+
 static bool auth_apply_is_same(const struct auth_permission *a,
                                const struct auth_permission *b)
 {
@@ -481,7 +486,7 @@ static int grant_permission(struct task *t)
     }
     if (auth_read_permission(t->fields[AUTH_ROLE_GRANT_PERMISSION_REQUEST_PERM],
                              &p) ||
-        !is_range(&p)) {
+        !(is_range(&p) || t->a->accepts_any_range)) {
         return ERR_BAD_AUTH_CHANGE;
     }
     const struct auth_role *r = auth_role_find(
@@ -557,6 +562,16 @@ static const struct {
     {ENTRY_AUTH_ROLE_GRANT_PERMISSION, false, grant_permission},
     {ENTRY_AUTH_ROLE_REVOKE_PERMISSION, false, revoke_permission},
 };
+
+bool auth_needs_admin(uint32_t kind)
+{
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (kinds[i].kind == kind) {
+            return !kinds[i].is_open;
+        }
+    }
+    return false;
+}
 
 int auth_apply(struct auth *a, uint32_t kind, struct slice message,
                const struct auth_caller *who, uint64_t index, uint64_t now_ms,

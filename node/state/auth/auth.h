@@ -117,6 +117,10 @@ int auth_check_token(struct auth *a, struct slice token, uint64_t now_ms,
 /* The key for signing a token after the entry of a login was applied; NULL:
  * tokens are simple, and the entry's response contains one. */
 struct jwt *auth_signer(const struct auth *a);
+/* Whether only root may propose an entry of this kind. */
+bool auth_needs_admin(uint32_t kind);
+/* Whether a role may be granted a range that contains no key. */
+void auth_accept_any_range(struct auth *a, bool is_on);
 /* Selects the form of new simple tokens; see tokens.c. */
 void auth_issue_etcd_tokens(struct auth *a, bool is_on);
 /* Returns the index at the end of a simple token; 0: it is malformed. */

@@ -67,6 +67,7 @@ struct auth_table {
 
 struct auth {
     bool issues_etcd_tokens;
+    bool accepts_any_range;
     struct kvdb *db;
     bool is_on;
     uint64_t revision;

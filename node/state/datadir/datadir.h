@@ -29,6 +29,14 @@ struct restore_etcd {
  * running there), ERR_CORRUPT, ERR_IO, ERR_NO_SPACE, ERR_UNSUPPORTED. */
 int restore_take_over(const struct restore_etcd *etcd,
                       struct restore_taken *ret_taken);
+/* Reads what restore_take_over() would, and changes nothing; etcd may be
+ * running. ERR_NOT_FOUND: there is no etcd data. Otherwise its errors. */
+int restore_preview_take_over(const struct restore_etcd *etcd,
+                              struct restore_taken *ret_taken);
+/* Reads the IDs from etcd's write-ahead log in `log_dir`. ERR_NOT_FOUND,
+ * ERR_CORRUPT, ERR_IO. */
+int restore_read_etcd_ids(const char *log_dir, uint64_t *ret_cluster_id,
+                          uint64_t *ret_member_id);
 
 /* ---- error.c ---- */
 /* The reason of this thread's last error; never NULL. */

@@ -137,6 +137,9 @@ static int restore_etcd_log_take_entry(struct reading *r,
             log->base = (struct etcd_position){.index = r->base};
         }
     }
+    if (e.type == RAFT_ENTRY_NORMAL && v2entry_writes_key(n->data)) {
+        log->v2_write_index = e.index;
+    }
     r->last = e.index;
     drop_from(log, e.index);
     if (e.index <= r->base) {

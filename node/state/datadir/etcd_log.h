@@ -35,6 +35,7 @@ struct etcd_log {
      * etcd's v2 API were converted by v2entry_convert(). */
     struct etcd_entry *member_changes;
     size_t member_change_count;
+    uint64_t v2_write_index;         /* the last write of a v2 key; 0: none */
     struct etcd_position *snapshots; /* in the order of their records */
     size_t snapshot_count;
 };

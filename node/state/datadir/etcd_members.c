@@ -170,6 +170,6 @@ int etcd_members_read(const char *snap_dir, const struct etcd_log *log,
         return err;
     }
     *ret_members = r.members;
-    *ret_has_keys = r.has_keys;
+    *ret_has_keys = r.has_keys || log->v2_write_index > r.index;
     return 0;
 }

@@ -10,7 +10,7 @@
  * the members: a copy is in the newest snapshot, and the log has later changes.
  * The list in snap/db is not reliable, since it may have members of an earlier
  * cluster from whose backup this one was restored. *ret_has_keys: the v2 store
- * also has keys. ERR_CORRUPT, ERR_IO.
+ * also has keys, or got some after its snapshot. ERR_CORRUPT, ERR_IO.
  */
 int etcd_members_read(const char *snap_dir, const struct etcd_log *log,
                       uint64_t at, int64_t learners_max,

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "datadir.h"
 #include "kvdb/kvdb.h"
 #include "lifecycle/lifecycle.h"
@@ -34,12 +35,29 @@ static void stage_all(struct kvdb *db, const struct members *ms)
     }
 }
 
-/* With `ret_history_id`, also deletes the rows of the old cluster, and returns
- * the id of its history; 0: it had none. The witness's row is always deleted:
- * etcd keeps it from a snapshot, but a cluster with an etcd voter has no
- * witness. */
+/* What a restored store keeps of its cluster. */
+struct former_cluster {
+    uint64_t history_id; /* 0: it had none */
+    struct version version;
+};
+
+/* Deletes a row, and copies its value. */
+static void restore_take_row(struct kvdb *db, enum kvdb_table table,
+                             const char *key, char *ret_text, size_t size)
+{
+    struct slice row;
+    ret_text[0] = '\0';
+    if (kvdb_get(db, table, slice_str(key), &row) == 0) {
+        snprintf(ret_text, size, "%.*s", (int)row.size, (const char *)row.data);
+    }
+    kvdb_stage_del(db, table, slice_str(key));
+}
+
+/* With `ret_former`, also deletes the rows of the old cluster. The witness's
+ * row is always deleted: etcd keeps it from a snapshot, but a cluster with an
+ * etcd voter has no witness. */
 static int restore_edit_store(const char *store, const struct members *ms,
-                              uint64_t *ret_history_id)
+                              struct former_cluster *ret_former)
 {
     const struct kvdb_config config = {.path = store};
     struct kvdb *db = NULL;
@@ -50,16 +68,13 @@ static int restore_edit_store(const char *store, const struct members *ms,
     if (ms) {
         stage_all(db, ms);
     }
-    if (ret_history_id) {
-        struct slice key = slice_str(LIFECYCLE_HISTORY_ROW), row;
-        char id[24] = "";
-        if (kvdb_get(db, KVDB_META, key, &row) == 0) {
-            snprintf(id, sizeof id, "%.*s", (int)row.size,
-                     (const char *)row.data);
-        }
-        *ret_history_id = strtoull(id, NULL, 16);
-        kvdb_stage_del(db, KVDB_META, key);
-        kvdb_stage_del(db, KVDB_CLUSTER, slice_str("clusterVersion"));
+    if (ret_former) {
+        char text[24];
+        restore_take_row(db, KVDB_META, LIFECYCLE_HISTORY_ROW, text,
+                         sizeof text);
+        ret_former->history_id = strtoull(text, NULL, 16);
+        restore_take_row(db, KVDB_CLUSTER, "clusterVersion", text, sizeof text);
+        ret_former->version = version_parse(text);
     }
     kvdb_stage_del(db, KVDB_META, slice_str("cofreWitness"));
     err = kvdb_close_edited(db, store);
@@ -72,25 +87,40 @@ int restore_write_members(const char *store, const struct members *ms)
     return restore_edit_store(store, ms, NULL);
 }
 
-int restore_begin_history(const char *member, const struct members *ms,
-                          const struct mvcc_restored *restored)
+static int restore_put_file(const char *member, const char *name,
+                            struct slice content)
 {
-    struct lifecycle state = {.restored_revision = restored->revision};
-    char *store = mem_printf("%s/store.mdb", member);
-    int err = restore_edit_store(store, ms, &state.history.id);
-    free(store);
-    if (err) {
-        return err;
-    }
-    struct buf json = BUF_INIT(1 << 20);
-    char *path = mem_printf("%s/" LIFECYCLE_FILE, member);
-    lifecycle_begin_history(&state, 0, restored->unbumped_revision);
-    lifecycle_encode(&state, &json);
-    int number = file_put(path, buf_slice(&json));
+    char *path = mem_printf("%s/%s", member, name);
+    int number = file_put(path, content);
     free(path);
-    buf_release(&json);
     return number ? restore_fail(number == ENOSPC ? ERR_NO_SPACE : ERR_IO,
                                  "cannot write to %s: %s", member,
                                  strerror(number))
                   : 0;
+}
+
+int restore_begin_history(const char *member, const struct members *ms,
+                          const struct mvcc_restored *restored)
+{
+    struct former_cluster former = {0};
+    char *store = mem_printf("%s/store.mdb", member);
+    int err = restore_edit_store(store, ms, &former);
+    free(store);
+    /* The first leader gives the new cluster the version of this release. */
+    if (err == 0 && version_is_inherited(former.version)) {
+        err = restore_put_file(
+            member, VERSION_FOLLOWED_FILE,
+            slice_str(version_format(version_assumed(former.version)).text));
+    }
+    if (err) {
+        return err;
+    }
+    struct lifecycle state = {.restored_revision = restored->revision,
+                              .history.id = former.history_id};
+    struct buf json = BUF_INIT(1 << 20);
+    lifecycle_begin_history(&state, 0, restored->unbumped_revision);
+    lifecycle_encode(&state, &json);
+    err = restore_put_file(member, LIFECYCLE_FILE, buf_slice(&json));
+    buf_release(&json);
+    return err;
 }

@@ -108,9 +108,16 @@ void place_abandon(struct place *p)
     file_remove_tree(p->part);
 }
 
-int place_begin(struct place *p)
+static int place_check_writable(const char *directory)
 {
-    bool made;
+    return access(directory, W_OK) == 0
+               ? 0
+               : restore_fail(ERR_IO, "cannot write to %s: %s", directory,
+                              strerror(errno));
+}
+
+int place_check(const struct place *p)
+{
     char *snap = mem_printf("%s/snap", p->member);
     int err = is_mount(snap)
                   ? restore_fail(ERR_UNSUPPORTED,
@@ -119,6 +126,15 @@ int place_begin(struct place *p)
                                  snap)
                   : 0;
     free(snap);
+    err = err ? err
+              : place_check_writable(p->moves_files ? p->member : p->data_dir);
+    return err || !p->is_log_outside ? err : place_check_writable(p->log);
+}
+
+int place_begin(struct place *p)
+{
+    bool made;
+    int err = place_check(p);
     file_remove_tree(p->new); /* a directory or, if moves_files, a file */
     place_abandon(p);
     return err ? err : restore_directory_make(p->part, &made);

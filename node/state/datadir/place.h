@@ -38,6 +38,8 @@ struct place {
 /* `wal_dir` is "" if the log is inside member/. */
 void place_init(struct place *p, const char *data_dir, const char *wal_dir);
 void place_release(struct place *p);
+/* Whether the files can be replaced. ERR_UNSUPPORTED, ERR_IO. */
+int place_check(const struct place *p);
 /* Deletes the incomplete files of interrupted starts, and creates `part`. */
 int place_begin(struct place *p);
 /* Deletes the temporary directories. */

@@ -31,6 +31,7 @@ enum {
     LOCK_WAIT_MS = 5000,
     LOCK_POLL_MS = 50,
     LOG_POLL_US = 1000,
+    CHECK_TRIES = 5,
     LOG_BYTES = 64000000, /* size of the log's first segment */
 };
 
@@ -317,13 +318,18 @@ static int restore_take_over_check_one_store(const struct taking *t)
     return err;
 }
 
+static int taking_read(struct taking *t)
+{
+    int err = read_etcd_store(t);
+    err = err ? err : restore_take_over_read_log(t);
+    return err ? err : restore_take_over_read_members(t);
+}
+
 static int restore_take_over_take(struct taking *t)
 {
     int err = restore_take_over_check_one_store(t);
     err = err ? err : lock_etcd_store(t);
-    err = err ? err : read_etcd_store(t);
-    err = err ? err : restore_take_over_read_log(t);
-    err = err ? err : restore_take_over_read_members(t);
+    err = err ? err : taking_read(t);
     err = err ? err : make_member(t);
     t->taken->member_id = t->log.member_id;
     t->taken->index = t->applied.index;
@@ -331,14 +337,32 @@ static int restore_take_over_take(struct taking *t)
     return err;
 }
 
+static void taking_init(struct taking *t, const struct restore_etcd *etcd,
+                        struct restore_taken *ret_taken)
+{
+    *t = (struct taking){
+        .learners_max = etcd->learners_max, .lock = -1, .taken = ret_taken};
+    *ret_taken = (struct restore_taken){0};
+    place_init(&t->place, etcd->data_dir, etcd->wal_dir);
+    t->snapshot = mem_printf("%s/snap/db", t->place.member);
+}
+
+static void taking_release(struct taking *t)
+{
+    if (t->lock >= 0) {
+        close(t->lock);
+    }
+    etcd_log_release(&t->log);
+    members_release(&t->members);
+    place_release(&t->place);
+    free(t->snapshot);
+}
+
 int restore_take_over(const struct restore_etcd *etcd,
                       struct restore_taken *ret_taken)
 {
-    struct taking t = {
-        .learners_max = etcd->learners_max, .lock = -1, .taken = ret_taken};
-    *ret_taken = (struct restore_taken){0};
-    place_init(&t.place, etcd->data_dir, etcd->wal_dir);
-    t.snapshot = mem_printf("%s/snap/db", t.place.member);
+    struct taking t;
+    taking_init(&t, etcd, ret_taken);
     int err = restore_take_over_exists(t.snapshot) ? restore_take_over_take(&t)
                                                    : place_finish(&t.place);
     if (err == 0 && !restore_take_over_exists(t.snapshot) &&
@@ -348,12 +372,75 @@ int restore_take_over(const struct restore_etcd *etcd,
             "found an etcd write-ahead log, but its store is missing: %s",
             t.snapshot);
     }
-    if (t.lock >= 0) {
-        close(t.lock);
+    taking_release(&t);
+    return err;
+}
+
+/* ---- checks that change nothing ---- */
+
+static int taking_check_names(const struct taking *t)
+{
+    static const char *const buckets[] = {"authUsers", "authRoles"};
+    struct snapshot_reader *r;
+    struct slice name = {NULL, 0}, row;
+    int err = snapshot_reader_open(t->snapshot, &r);
+    if (err) {
+        return restore_fail_snapshot(err, t->snapshot);
     }
-    etcd_log_release(&t.log);
-    members_release(&t.members);
-    place_release(&t.place);
-    free(t.snapshot);
+    for (size_t i = 0; i < sizeof buckets / sizeof *buckets; i++) {
+        int more = snapshot_reader_bucket(r, buckets[i]);
+        while (more == 0 && name.size <= KVDB_KEY_SIZE_MAX) {
+            more = snapshot_reader_next(r, &name, &row);
+        }
+    }
+    snapshot_reader_close(r);
+    return name.size <= KVDB_KEY_SIZE_MAX
+               ? 0
+               : restore_fail(ERR_UNSUPPORTED,
+                              "a user or role has a name longer than %d bytes; "
+                              "delete it first",
+                              KVDB_KEY_SIZE_MAX);
+}
+
+static int taking_check(struct taking *t)
+{
+    int err = restore_take_over_exists(t->snapshot)
+                  ? restore_take_over_check_one_store(t)
+                  : restore_fail(ERR_NOT_FOUND, "%s: %s", t->snapshot,
+                                 strerror(errno));
+    err = err ? err : taking_read(t);
+    err = err ? err : taking_check_names(t);
+    err = err ? err : place_check(&t->place);
+    return err ? err : restore_take_over_check_room(t);
+}
+
+/* The files of a running etcd can change between two reads, and then look
+ * damaged. */
+int restore_preview_take_over(const struct restore_etcd *etcd,
+                              struct restore_taken *ret_taken)
+{
+    int err = ERR_CORRUPT;
+    for (int i = 0; i < CHECK_TRIES && err == ERR_CORRUPT; i++) {
+        struct taking t;
+        taking_init(&t, etcd, ret_taken);
+        err = taking_check(&t);
+        taking_release(&t);
+    }
+    return err;
+}
+
+int restore_read_etcd_ids(const char *log_dir, uint64_t *ret_cluster_id,
+                          uint64_t *ret_member_id)
+{
+    struct etcd_log log;
+    int err = ERR_CORRUPT;
+    for (int i = 0; i < CHECK_TRIES && err == ERR_CORRUPT; i++) {
+        err = etcd_log_read(log_dir, INT64_MAX, &log);
+    }
+    if (err == 0) {
+        *ret_cluster_id = log.cluster_id;
+        *ret_member_id = log.member_id;
+        etcd_log_release(&log);
+    }
     return err;
 }

@@ -83,10 +83,10 @@ static bool is_method(const struct proto_field *f)
            f->bytes.data[0] >= 'A' && f->bytes.data[0] <= 'Z';
 }
 
-int v2entry_convert(struct slice entry, struct buf *to)
+/* False: the entry is no request of the v2 API. */
+static bool v2entry_decode(struct slice entry, struct slice fields[VALUE + 1])
 {
     struct proto_field f;
-    struct slice fields[VALUE + 1] = {0};
     bool is_v2_request = false;
     int more;
     while ((more = proto_next(&entry, &f)) > 0) {
@@ -95,7 +95,22 @@ int v2entry_convert(struct slice entry, struct buf *to)
             fields[f.number] = f.bytes;
         }
     }
-    if (more < 0 || !is_v2_request) {
+    return more == 0 && is_v2_request;
+}
+
+bool v2entry_writes_key(struct slice entry)
+{
+    struct slice fields[VALUE + 1] = {0};
+    return v2entry_decode(entry, fields) &&
+           (slice_eq_str(fields[METHOD], "PUT") ||
+            slice_eq_str(fields[METHOD], "POST")) &&
+           slice_starts(fields[PATH], slice_str("/1"));
+}
+
+int v2entry_convert(struct slice entry, struct buf *to)
+{
+    struct slice fields[VALUE + 1] = {0};
+    if (!v2entry_decode(entry, fields)) {
         return ERR_NOT_FOUND;
     }
     if (!slice_eq_str(fields[METHOD], "PUT")) {

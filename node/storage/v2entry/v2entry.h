@@ -14,5 +14,7 @@
  * client URLs or the cluster's version; other requests have no effect here, and
  * nothing is appended. ERR_NOT_FOUND: `entry` is no request of the v2 API. */
 int v2entry_convert(struct slice entry, struct buf *to);
+/* Whether the entry is a request of the v2 API that stores a client's key. */
+bool v2entry_writes_key(struct slice entry);
 
 #endif

@@ -28,6 +28,7 @@
 #define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Node "/cofre.Node/"
 #define RPC_OF_Findings "/cofre.Findings/"
+#define RPC_OF_Migration "/cofre.Migration/"
 #define RPC_OF_Times "/cofre.Times/"
 #define RPC_OF_Users "/cofre.Users/"
 
@@ -105,6 +106,8 @@
     X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, UNARY(node_list_times))
 #define RPCS_OF_FINDINGS(X) \
     X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), EVERYWHERE(findings_list))
+#define RPCS_OF_MIGRATION(X) \
+    X(Migration, Finalize, UNARY,     ADMIN,   ACTS,   PATH("migration/finalize", pbmig, finalize), EVERYWHERE(finalize_serve))
 /* clang-format on */
 
 #endif

@@ -144,7 +144,7 @@ static void a_v2_store_has_all_members(void **state)
 
     /* --name accepts any bytes, but JSON must be UTF-8. */
     members_set_attributes(&ms, 7, "\xff", NULL, 0);
-    v2 = members_to_v2(&ms, NULL);
+    v2 = members_to_v2(&ms, "3.6.0");
     assert_int_equal(members_from_v2(bytes_slice(v2), &read, &has_keys), 0);
     assert_int_equal(read.count, 2);
     bytes_unref(v2);
