@@ -149,7 +149,7 @@ find_gate_tools() {
     [[ $UID == 0 ]] || echo "gate: the tests of hosts and disks must run as root"
     docker info >/dev/null 2>&1 || echo "gate: the tests of containers need a running Docker engine"
     deploy/deps.sh test >&2 && deploy/deps.sh proof >&2 || echo "gate: some packages are missing"
-    for name in etcd etcd-3.5.9 etcdctl etcdutl compose helm versitygw; do
+    for name in etcd etcd-3.5.9 etcd-3.6.5 etcdctl etcdutl compose helm versitygw; do
         [[ -n $(tests/lib/peers.sh "$name") ]] || echo "gate: $name is missing and could not be built"
     done
 }
@@ -167,10 +167,10 @@ run_gate() {
         echo "0 passed, 1 failed, 0 skipped"
         exit 1
     }
-    suites=(version test tls regressions new-seeds e2e-gate)
+    suites=(version test tls regressions new-seeds migration e2e-gate)
     lane e2e-gate
     lane version test
-    lane tls regressions new-seeds
+    lane tls regressions new-seeds migration
     wait
     for name in "${suites[@]}"; do count "$name" strict; done
 }

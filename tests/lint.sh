@@ -219,7 +219,8 @@ lint_cppcheck() {
 lint_types() {
     mypy --no-error-summary --config-file client/python/mypy.ini \
         --cache-dir "$BUILD/mypy" client/python/cofre \
-        client/python/build_wheel.py deploy/release/wheel.py tests/bench/*.py tests/lib/links.py
+        client/python/build_wheel.py deploy/release/wheel.py tests/bench/*.py tests/lib/links.py \
+        tests/migration/*.py
 }
 
 # Rejects absolute paths that exist on a single machine only, since temporary folders are made by

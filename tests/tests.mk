@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
-  weather greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather migration greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -289,6 +289,10 @@ $(BUILD)/weather/clients: $(patsubst %,$(BUILD)/rel/tests/weather/%.o,clients se
 	$(call link,rel,$(CLIENT_LIBS))
 weather: all $(FAULT_PROGRAMS) $(BUILD)/weather/cofre $(BUILD)/weather/clients
 	@BUILD=$(abspath $(BUILD)) tests/weather/weather.sh $(MINUTES) $(SEED) $(ONLY)
+
+# Migrates etcd clusters back and forth in a random order. make migration SEED=first
+migration: all
+	@BUILD=$(BUILD) JOBS=6 tests/migration/run.sh $(SEED) 3.5.21:30 3.6.5:30 3.7.4:30 3.5.9:5 3.5.37:5 3.6.18:5
 
 # Runs the most expensive valid requests of one tenant next to a quiet tenant. make greedy TIME=seconds SEED=first; tests/greedy/greedy.sh has more variables.
 $(BUILD)/greedy: $(patsubst %.c,$(BUILD)/rel/%.o,$(wildcard tests/greedy/*.c)) $(call archives,rel,grpc proto)

@@ -4,7 +4,7 @@
 # cache outside the tree. Prometheus is taken from Debian's package.
 #   tests/lib/peers.sh NAME...     prints a line for each program: its path, or an empty
 #                                  line if it is not available (the reason is on stderr)
-# Names: etcd etcd34 etcd-3.5.9 etcdctl etcdutl helm kubeconform kube-apiserver compose prometheus
+# Names: etcd etcd34 etcd-3.X.Y etcdctl etcdutl helm kubeconform kube-apiserver compose prometheus
 # promtool docker-registry versitygw (an S3 server). COFRE_PEERS names the cache. Go verifies the
 # modules with its checksum database. With PEERS=0 nothing is built, and only cached programs are
 # found.
@@ -98,14 +98,14 @@ find_or_build() { # name module version package
 
 for name; do
     case $name in
-    etcd)
+    etcd | "etcd-${ETCD_VERSION#v}")
         find_or_build etcd $ETCD/server/v3 $ETCD_VERSION $ETCD/server/v3
         ;;
     etcd34)
         find_or_build etcd34 debian 3.4 etcd-server
         ;;
-    etcd-3.5.9)
-        find_or_build "$name" $ETCD/server/v3 v3.5.9 $ETCD/server/v3
+    etcd-3.*)
+        find_or_build "$name" $ETCD/server/v3 "v${name#etcd-}" $ETCD/server/v3
         ;;
     etcdctl | etcdutl)
         find_or_build "$name" "$ETCD/$name/v3" $ETCD_VERSION "$ETCD/$name/v3"

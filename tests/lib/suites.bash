@@ -60,6 +60,10 @@ suite_e2e-changed() {
 suite_version() { tests/version.sh; }
 suite_test() { make -s test; }
 suite_e2e-gate() { TAGS='safety access' WITHOUT_TAGS=first tests/e2e.sh; }
+suite_migration() {
+    with_new_seeds tests/migration/run.sh "$(new_seed 1)" 3.5.9:1 3.6.5:1
+    total
+}
 suite_tls() { make -s tls; }
 suite_regressions() { make -s regressions; }
 suite_new-seeds() {

@@ -191,8 +191,8 @@ migrate() { # NUMBER
 
 # Runs these lines of a procedure. The guide's replacement for systemctl comes with them.
 roll_back() { # NUMBER PATTERN LINES [SED-SCRIPT]
-    block roll-back-to-etcd 'compose down' >"$1/stop"
-    follow "$1" roll-back-to-etcd "$2" "$3!d; s,systemctl stop UNIT,. ../stop,; s/etcd \.\.\./etcd/
+    block migrate-from-etcd 'compose down' >"$1/stop"
+    follow "$1" migrate-from-etcd "$2" "$3!d; s,systemctl stop UNIT,. ../stop,; s/etcd \.\.\./etcd/
         s|m1=http://[0-9.:]*|$MEMBERS|; s/ m1 / m$1 /; s/10\.0\.0\.1/$NET.$1/; ${4:-}"
 }
 
@@ -215,7 +215,7 @@ roll_back_member() { # NUMBER
     local other=$(($1 % 3 + 1)) line id
     for line in 1 2 3 4 5 6 7; do
         id=$(member_id "$other" "$1")
-        wait_for 15 roll_back "$1" 'member promote' "$line" "s/ ID/ $id/; s/^etcdctl/ETCDCTL_ENDPOINTS=$NET.$other:2379 &/"
+        wait_for 15 roll_back "$1" 'member remove ID' "$line" "s/ ID/ $id/; s/^etcdctl/ETCDCTL_ENDPOINTS=$NET.$other:2379 &/"
     done
     check_cluster_of_any
 }

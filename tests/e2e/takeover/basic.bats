@@ -59,13 +59,13 @@ on_host() { # MEMBER COMMAND ARG...
     esac
 }
 
-# Runs the commands under a heading of docs/guides/roll-back-to-etcd.md.
+# Runs the commands under a heading of docs/guides/migrate-from-etcd.md.
 roll_back() { # BEGINNING MEMBER
     local commands command
     mapfile -t commands < <(
-        awk -v start="## $1" 'index($0, start) == 1 { found = 1 }
+        awk -v start="### $1" 'index($0, start) == 1 { found = 1 }
             found && /^    / { print; printed = 1; next }
-            printed { exit }' "$ROOT/docs/guides/roll-back-to-etcd.md" |
+            printed { exit }' "$ROOT/docs/guides/migrate-from-etcd.md" |
             sed -e ':join' -e '/\\$/ { N; s/\\\n//; b join }' \
                 -e "s|m1|m$2|g; s|http://10.0.0.1:2380|$(peer_url "$2")|g" \
                 -e "s|/var/lib/etcd|$DIR/$2.data|g"
