@@ -160,6 +160,7 @@ static const struct rule {
     {"Keys.List key k range_end l", KEYS, {"k-l"}},
     {"Load.Summary", ADMIN},
     {"Findings.List", KNOWN},
+    {"Migration.Finalize", ADMIN},
     {"Limits.Set prefix k remove 1", ADMIN},
     {"Limits.List", KEYS},
     {"Users.List", ADMIN},

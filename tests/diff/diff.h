@@ -33,6 +33,7 @@
 #include "proto/lineage.pb-c.h"
 #include "proto/load.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/migration.pb-c.h"
 #include "proto/node.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/times.pb-c.h"

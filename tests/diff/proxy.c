@@ -31,6 +31,7 @@ static const struct {
     {"/cofre.Keys/", "a proxy has no store to search"},
     {"/cofre.Load/", "a proxy is no member that could be loaded"},
     {"/cofre.Findings/", "a proxy gets no reports of the members"},
+    {"/cofre.Migration/", "each member lists the calls that it has served"},
     {"/cofre.Limits/", "limits are set and counted on the members"},
     {"/cofre.Users/", "`auth apply` must stay with the member that responds"},
     {"/cofre.Node/", "a proxy would hide which member answers"},

@@ -322,6 +322,13 @@ is_leader() {
     [ "$(leader)" = "$1" ]
 }
 
+# For wait_for, because a transfer can fail.
+make_leader() { # MEMBER
+    local old
+    old=$(leader) || return
+    [ "$old" = "$1" ] || { ctl_on "$old" move-leader "$(id_of "$1")" && is_leader "$1"; }
+}
+
 # Runs make in this checkout. A lock serializes parallel test files, which share the build directory.
 make_here() { # ARGUMENT...
     flock "$BUILD/.install" make -s -C "$ROOT" BUILD="$BUILD" "$@"

@@ -71,3 +71,18 @@ members_agree() {
         wait_for 15 same_contents "$i" "$(members | head -n 1)" || return 1
     done
 }
+
+# Starts a stopped member with this program.
+start_as() { # PROGRAM MEMBER [FLAG...]
+    echo "$1" >"$DIR/$2.as"
+    run_member "${@:2}"
+    wait_for 30 node_healthy "$2"
+}
+
+# Starts a member that was added as a learner, and promotes it.
+learns_and_votes() { # MEMBER
+    run_member "$1" --initial-cluster-state existing
+    wait_for 30 ctl member promote "$(id_of "$1")"
+    echo "$1" >>"$DIR/set"
+    wait_for 30 node_healthy "$1"
+}

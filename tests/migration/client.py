@@ -62,15 +62,16 @@ class Client:
             self.link.close()
         self.link, self.token = None, ""
 
-    def send(self, path: str, body: Optional[Json]) -> http.client.HTTPResponse:
+    def send(self, path: str, body: Json) -> http.client.HTTPResponse:
+        """Posts to a path under /v3/, or gets an absolute one."""
         try:
             if self.link is None:
                 self.link = http.client.HTTPSConnection(
                     "127.0.0.1", self.port, timeout=REQUEST_TIMEOUT_S, context=self.tls
                 )
             headers = {"Authorization": self.token} if self.token else {}
-            if body is None:
-                self.link.request("GET", path)
+            if path.startswith("/"):
+                self.link.request("GET", path, json.dumps(body))
             else:
                 self.link.request("POST", "/v3/" + path, json.dumps(body), headers)
             response = self.link.getresponse()
@@ -81,7 +82,7 @@ class Client:
             self.close()
             raise Unanswered(str(error)) from error
 
-    def exchange(self, path: str, body: Optional[Json]) -> Json:
+    def exchange(self, path: str, body: Json) -> Json:
         response = self.send(path, body)
         try:
             answer: Json = json.loads(response.read())

@@ -52,12 +52,18 @@ class Cluster:
         make_certificates(work)
         self.etcd, self.cofre, self.work = etcd, cofre, work
         self.tls = ssl.create_default_context(cafile=work / "ca.crt")
+        self.tls.load_cert_chain(work / "member.crt", work / "member.key")
         self.members = [Member(number, first_port, work) for number in (1, 2, 3)]
         self.catch_up_flag = find_catch_up_flag(etcd)
         self.is_real_cofre = cofre != etcd  # otherwise the run is a control
 
     def client(self, member: Member, user: Optional[str] = "root") -> Client:
         return Client(member.client_port, self.tls, user)
+
+    def hash_of(self, member: Member, revision: int) -> int:
+        """Asks the peer port, because the JSON API of etcd 3.5.9 lacks HashKV."""
+        peer = Client(member.client_port + 1, self.tls, None)
+        return int(peer.exchange("/members/hashkv", {"revision": revision})["hash"])
 
     # ---- processes
 

@@ -53,7 +53,7 @@ class Judge:
         self.load.start()
 
     def read_first_version(self) -> str:
-        versions = [self.cluster.client(m).exchange("/version", None) for m in self.members]
+        versions = [self.cluster.client(m).exchange("/version", {}) for m in self.members]
         series: str = versions[0]["etcdserver"].rpartition(".")[0] + ".0"
         if any(v["etcdcluster"] != series for v in versions):
             raise Unanswered(str(versions))
@@ -159,11 +159,11 @@ class Judge:
         return {
             "revision": revision,
             "keys": {decode(kv.pop("key")): kv for kv in keys["kvs"]},
-            "hash": admin.call("maintenance/hashkv", {"revision": revision})["hash"],
+            "hash": self.cluster.hash_of(member, int(revision)),
             "leases": sorted(row["ID"] for row in admin.call("lease/leases", {})["leases"]),
             "auth revision": admin.call("auth/status", {})["authRevision"],
             "members": rows,
-            "version": admin.exchange("/version", None)["etcdcluster"],
+            "version": admin.exchange("/version", {})["etcdcluster"],
         }
 
     def read_agreed_state(self) -> Json:

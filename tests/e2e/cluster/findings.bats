@@ -24,10 +24,6 @@ claims() { # MEMBER SUMMARY
     is "$2" "$(list "$1" | jq -r .summary)"
 }
 
-make_leader() { # MEMBER
-    is_leader "$1" || { ctl move-leader "$(id_of "$1")" && is_leader "$1"; }
-}
-
 # Runs the command at the end of the remedy.
 resolve() { # MEMBER NAME
     local command

@@ -3,46 +3,16 @@
 # bats file_tags=safety
 load ../helper
 load ../members
+load ../migration
 load ../users
 
 setup() {
-    OLD=$("$ROOT/tests/lib/peers.sh" etcd-3.5.9)
-    [ -n "$OLD" ] || skip "no etcd 3.5.9 here"
+    use_etcd 3.5.9
 }
 
 teardown() {
     show_logs
     cluster_stop
-}
-
-# Stops a member, and starts it with this program.
-restart_as() { # PROGRAM MEMBER [FLAG...]
-    node_stop "$2"
-    echo "$1" >"$DIR/$2.as"
-    run_member "${@:2}"
-    wait_for 30 node_healthy "$2"
-}
-
-promote_when_started() { # MEMBER
-    run_member "$1" --initial-cluster-state existing
-    wait_for 30 ctl member promote "$(id_of "$1")"
-    echo "$1" >>"$DIR/set"
-    wait_for 30 node_healthy "$1"
-}
-
-make_leader() { # MEMBER
-    is_leader "$1" || { ctl_on "$(leader)" move-leader "$(id_of "$1")" && is_leader "$1"; }
-}
-
-hash_of() { # MEMBER REVISION [FLAG...]
-    ctl_on "$1" endpoint hashkv --rev "$2" -w json "${@:3}" | jq -e '.[0].HashKV.hash'
-}
-
-has_same_hash() { # MEMBER OTHER [FLAG...]
-    local revision expected
-    revision=$(ctl_on "$2" get x -w json "${@:3}" | jq .header.revision) &&
-        expected=$(hash_of "$2" "$revision" "${@:3}") &&
-        is "$expected" "$(hash_of "$1" "$revision" "${@:3}")"
 }
 
 has_same_members() { # MEMBER OTHER
@@ -62,7 +32,7 @@ has_same_members() { # MEMBER OTHER
     member_drop 2
     member_add 4 --learner
     echo "$OLD" >"$DIR/4.as"
-    promote_when_started 4
+    learns_and_votes 4
     has "$(<"$DIR/4.log")" "applied snapshot"
     wait_for 15 has_same_hash 4 1
 
@@ -81,7 +51,6 @@ has_same_members() { # MEMBER OTHER
 
 # bats test_tags=access
 @test "a cofre learner can be compared with the voters, but only by root" {
-    local token
     PROGRAM=$OLD start_cluster 1 --bcrypt-cost 4
     member_add 2 --learner
     ctl put app/color blue
@@ -90,13 +59,15 @@ has_same_members() { # MEMBER OTHER
     is blue "$(ctl_on 2 get app/color --consistency s --print-value-only)"
 
     add_people
-    hash_with() { # NAME PASSWORD
-        token=$(curl -sf "$(node_url 1)/v3/auth/authenticate" -d "{\"name\":\"$1\",\"password\":\"$2\"}" | jq -r .token)
-        curl -s -H "Authorization: $token" "$(node_url 2)/v3/maintenance/hashkv" -d '{}'
-    }
-    wait_for 30 has_lines 1 'permission denied' hash_with ann ann-canary
-    wait_for 30 has_lines 1 '"hash":' hash_with root r00t-canary
+    wait_for 30 ctl_on 2 --user root:r00t-canary endpoint hashkv
+    is blue "$(ctl_on 2 --user ann:ann-canary get app/color --consistency s --print-value-only)"
+    refused "permission denied" ctl_on 2 --user ann:ann-canary endpoint hashkv
     refused "user name is empty" ctl_on 2 endpoint hashkv
+
+    # Without a leader, it sends the client to another member instead of holding the login.
+    node_kill 1
+    log_in() { curl -s -m 5 "$(node_url 2)/v3/auth/authenticate" -d '{"name":"ann","password":"ann-canary"}'; }
+    wait_for 15 has_lines 1 'not supported for learner' log_in
 }
 
 # The backend of this etcd keeps each member as it was added, so only its v2 store has the promotion.
@@ -108,7 +79,7 @@ has_same_members() { # MEMBER OTHER
         all_connected
         for _ in {1..12}; do ctl_on 1 put key value >/dev/null; done
         member_add "$i" --learner
-        promote_when_started "$i"
+        learns_and_votes "$i"
     done
     has "$(<"$DIR/3.log")" "applied snapshot"
     restart_as "$COFRE" 3

@@ -48,13 +48,6 @@ fill() { # prefix
     ctl del "${1}1" --prefix >/dev/null
 }
 
-learns_and_votes() { # member: one was added as a learner, now it is promoted
-    run_member "$1" --initial-cluster-state existing
-    wait_for 20 ctl member promote "$(id_of "$1")"
-    echo "$1" >>"$DIR/set"
-    wait_for 20 node_healthy "$1"
-}
-
 versions_agree() {
     local i
     for i in $(members); do

@@ -31,10 +31,6 @@ change_all_to() { # PROGRAM
     done
 }
 
-make_leader() { # member
-    is_leader "$1" || ctl_on "$(leader)" move-leader "$(id_of "$1")"
-}
-
 ends_in_order() {
     writer_stop
     nothing_lost

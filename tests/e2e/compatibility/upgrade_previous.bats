@@ -24,10 +24,6 @@ teardown() {
     cluster_stop
 }
 
-make_leader() { # MEMBER
-    is_leader "$1" || ctl_on "$(leader)" move-leader "$(id_of "$1")"
-}
-
 reports_version() { # MEMBER PROGRAM
     local version
     version=$("$2" --version | sed -n 's/^cofre Version: \([^,]*\),.*/\1/p')

@@ -32,11 +32,6 @@ start_mixed() {
     for i in 1 2 3; do wait_for 30 node_healthy "$i"; done
 }
 
-make_leader() { # MEMBER
-    ctl move-leader "$(id_of "$1")" >/dev/null 2>&1 || true
-    is_leader "$1"
-}
-
 lacks_feature() { # FLAG COMMAND...
     refused "$1 requires the " "${@:2}"
     has "$output" "feature, which is not included in this build"

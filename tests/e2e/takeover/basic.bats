@@ -20,12 +20,6 @@ teardown() {
     ! mountpoint -q "$DIR/1.data/member" || umount "$DIR/1.data/member"
 }
 
-start_as() { # PROGRAM MEMBER [FLAG...]
-    echo "$1" >"$DIR/$2.as"
-    run_member "${@:2}"
-    wait_for 20 node_healthy "$2"
-}
-
 fill() { # FROM TO
     local i
     for i in $(seq "$1" "$2"); do ctl put "k$((i % 50))" "value $i"; done >/dev/null

@@ -11,6 +11,8 @@ struct fixture {
     struct apply *apply;
     struct apply_out out;
     uint64_t index;
+    char *user; /* the proposer; NULL: none */
+    uint64_t auth_revision;
     char seen[256]; /* arguments of the hooks, as text */
     char keys[256]; /* keys from apply_each_key() for the last entry */
 };
@@ -94,6 +96,8 @@ static inline int fx_run(struct fixture *f, Pb__InternalRaftRequest *r)
 {
     Pb__RequestHeader header = PB__REQUEST_HEADER__INIT;
     header.id = 77;
+    header.username = f->user ? f->user : header.username;
+    header.auth_revision = f->auth_revision;
     r->header = &header;
     size_t size = pb__internal_raft_request__get_packed_size(r);
     uint8_t *data = mem_alloc(size);

@@ -36,6 +36,10 @@ static bool process_ends_with(const char *text, const char *end)
 static char *process_find_log(int pid)
 {
     char *pattern = mem_printf("/proc/%d/fd/*", pid), *found = NULL;
+    char *root = mem_printf("/proc/%d/root", pid), prefix[PATH_MAX] = "";
+    /* After chroot(2), the links begin with the path of the new root. */
+    ssize_t size = readlink(root, prefix, sizeof prefix - 1);
+    size_t skipped = size > 1 ? (size_t)size : 0;
     bool has_store = false;
     glob_t links = {0};
     glob(pattern, GLOB_NOSORT, NULL, &links);
@@ -45,14 +49,15 @@ static char *process_find_log(int pid)
             continue;
         }
         has_store |= process_ends_with(target, "/snap/db");
-        if (found == NULL && target[0] == '/' &&
+        if (found == NULL && strncmp(target, prefix, skipped) == 0 &&
             process_ends_with(target, ".wal")) {
             *strrchr(target, '/') = '\0';
-            found = mem_printf("/proc/%d/root%s", pid, target);
+            found = mem_printf("%s%s", root, target + skipped);
         }
     }
     globfree(&links);
     free(pattern);
+    free(root);
     if (!has_store) {
         free(found);
     }

@@ -1,0 +1,118 @@
+#!/usr/bin/env bats
+# cofrectl migrate check, against running etcd members on this host.
+load ../helper
+load ../members
+load ../migration
+load ../../lib/certificates
+
+setup() {
+    use_etcd 3.5.9
+    cd "$BATS_TEST_TMPDIR" || exit
+}
+
+teardown() {
+    show_logs
+    cluster_stop
+}
+
+files() {
+    find "$DIR" -not -name '*.log' | sort
+}
+
+@test "the check names each next step, and changes nothing" {
+    local before
+    PROGRAM=$OLD start_cluster 1 --log-outputs etcd.log
+    wait_for 15 has_version 1 3.5.0
+    rm etcd.log
+    before=$(files && ctl endpoint status -w json | jq '.[0].Status.raftIndex')
+    run -0 ctl migrate check
+    has "$output" "m1: etcd 3.5.9, leader"
+    has "$output" "m1 (process $(<"$DIR/1.pid"))"
+    has "$output" "Restart m1 as cofre."
+    is "$before" "$(files && ctl endpoint status -w json | jq '.[0].Status.raftIndex')"
+    [ ! -e etcd.log ]
+
+    restart_as "$COFRE" 1
+    run -0 ctl migrate check
+    has "$output" "Cluster version: 3.5"
+    has "$output" "cofrectl migrate finalize --dry-run"
+    ctl migrate finalize
+    has "$(ctl migrate check)" "the migration is complete"
+}
+
+@test "the check finds alarms, v2 keys, different quotas, and a member that is down" {
+    PROGRAM=$OLD start_cluster 3 --enable-v2
+    restart_as "$OLD" 2 --quota-backend-bytes 50000000
+    run -0 ctl migrate check
+    has "$output" "m1 serves the v2 API"
+    has "$output" "m2 has a quota of 50 MB"
+
+    curl -sf -X PUT "$(node_url 1)/v2/keys/old" -d value=1
+    curl -sf "$(node_url 1)/v3/maintenance/alarm" -d '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":1}'
+    node_kill 3
+    run -7 ctl_on 1 migrate check
+    has "$output" "m1 has keys of the v2 API"
+    has "$output" "m1: the data directory has keys of the v2 API"
+    has_lines 1 "the alarm NOSPACE is active" echo "$output"
+    has "$output" "m3 is not responding"
+    has "$output" "Resolve the problems"
+}
+
+@test "the check finds members with different releases" {
+    PROGRAM=$OLD start_cluster 2
+    wait_for 15 has_version 2 3.5.0
+    use_etcd 3.6.5
+    restart_as "$OLD" 2
+    run -7 ctl migrate check
+    has "$output" "bring all to the same one"
+}
+
+@test "the check reads etcd's configuration file, variables and certificates" {
+    cluster_init 1
+    new_ca ca
+    new_cert m1 ca serverAuth,clientAuth IP:127.0.0.1
+    export PEER_SCHEME=https
+    cat >etcd.yaml <<EOF
+name: m1
+data-dir: data
+listen-client-urls: $(node_url 1)
+advertise-client-urls: $(node_url 1)
+listen-peer-urls: $(peer_url 1)
+initial-advertise-peer-urls: $(peer_url 1)
+initial-cluster: m1=$(peer_url 1)
+peer-transport-security: {cert-file: m1.pem, key-file: m1.key, trusted-ca-file: ca.pem}
+EOF
+    ETCD_CONFIG_FILE=etcd.yaml background 1 "$OLD"
+    wait_for 15 node_healthy 1
+    cd /
+    run -0 ctl migrate check
+
+    # etcd keeps the CA that it has read at its start.
+    cd "$BATS_TEST_TMPDIR"
+    new_ca ca
+    run -7 ctl migrate check
+    has "$output" "m1: cannot connect to this member's peer URL"
+    rm m1.key
+    run -7 ctl migrate check
+    has "$output" "m1: cannot use the TLS certificates"
+    echo 'listen-metrics-urls: nonsense' >>etcd.yaml
+    run -7 ctl migrate check
+    has "$output" nonsense
+}
+
+@test "the check runs as etcd's user, and sees the files as etcd does" {
+    [ "$UID" = 0 ] && unshare -m true || skip "needs root, and mount namespaces"
+    cluster_init 1
+    mkdir -p root/data/etcd
+    cp "$OLD" root/etcd
+    chown nobody root/data/etcd
+    printf '#!/bin/sh\nexec unshare -m chroot --userspec=nobody:nogroup root /etcd "$@" --data-dir /data/etcd\n' >jail
+    chmod +x jail
+    COFRE=./jail node_start 1
+    wait_for 15 node_healthy 1
+    run -0 ctl migrate check
+    has "$output" "m1 (process"
+    chown root root/data/etcd
+    run -7 ctl migrate check
+    has "$output" "cannot write to /data/etcd: Permission denied"
+}
