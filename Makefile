@@ -126,7 +126,7 @@ USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle datadir
 USES_backup := client grpc proto s3 lineage restore times
 PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
-USES_cli := $(USES_client) client backup auth authfile pflag pki replica lifecycle datadir restore srv times httpclient hookdef
+USES_cli := $(USES_client) client backup apply auth authfile pflag pki replica lifecycle datadir restore srv times httpclient hookdef
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib

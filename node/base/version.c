@@ -54,11 +54,3 @@ bool version_is_inherited(struct version cluster)
     return !version_is_less(cluster, (struct version){3, 4, 0}) &&
            version_is_less(cluster, version_parse(ETCD_STORAGE_VERSION));
 }
-
-/* These releases accept what later ones of their series reject, so following
- * them never drops a write that etcd has acknowledged. */
-struct version version_assumed(struct version cluster)
-{
-    return cluster.minor == 6 ? (struct version){3, 6, 5}
-                              : (struct version){3, 5, 21};
-}

@@ -16,7 +16,8 @@
 #define ETCD_STORAGE_VERSION ETCD_SERIES ".0"
 
 /* The file in a member's directory that names the etcd release whose rules the
- * member follows while the cluster version is inherited. */
+ * member follows while the cluster version is inherited. A restore writes only
+ * the series, such as "3.5". */
 #define VERSION_FOLLOWED_FILE "etcd-version"
 
 /* All zeros: unknown. */
@@ -41,8 +42,5 @@ struct version version_series(struct version v);
 /* Whether a cluster with this version was taken over from an older etcd, and
  * has not been finalized. */
 bool version_is_inherited(struct version cluster);
-/* The release that a cluster with an inherited version is assumed to come from
- * if no etcd member was ever seen. etcd's files do not record it. */
-struct version version_assumed(struct version cluster);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/history/history.h"
 #include "server/listeners/certificates.h"
 #include "server/membership/membership.h"
+#include "server/membership/versions.h"
 #include "server/metrics/metrics.h"
 #include "server/peers/plaintext.h"
 #include "server/repair/repair.h"
@@ -111,6 +112,8 @@ void node_peers_start(struct node *n)
                       .other_cluster = peer_other_cluster,
                       .history = node_history_text,
                       .compare_history = node_history_compare,
+                      .met = node_versions_met,
+                      .followed = node_versions_followed,
                       .members_json = node_members_json,
                       .version_json = node_version_json,
                       .request = node_peer_request,

@@ -10,6 +10,7 @@
 #include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
+#include "server/membership/versions.h"
 #include "server/metrics/metrics.h"
 #include "server/peers/fetch.h"
 #include "server/snapshots/snapshots.h"

@@ -19,8 +19,7 @@ static bool learner_serves(const struct api *a, const struct grpc_call *call)
     const struct api_rpc *rpc = api_rpc_of(a, call);
     switch (api_rpc_index(call)) {
     case RPC_Auth_Authenticate:
-        return a->has_joined &&
-               raft_hears_leader(replica_raft(a->config.replica));
+        return a->has_joined && replica_hears_leader(a->config.replica);
     case RPC_KV_Range:
     case RPC_Maintenance_HashKV:
     case RPC_Maintenance_Snapshot:

@@ -315,5 +315,10 @@ void peers_put_history(const struct peers *peers, struct buf *out);
 enum peer_history peers_compare_history(const struct peers *peers,
                                         uint64_t from, const struct http1 *http,
                                         bool is_accepted);
+/* Appends PEER_FOLLOWS_FIELD, if there is one. */
+void peers_put_followed(const struct peers *peers, struct buf *out);
+/* Passes the versions in the head of a request or response to `met`. */
+void peers_note_versions(const struct peers *peers, uint64_t from,
+                         const struct http1 *http);
 
 #endif

@@ -19,6 +19,7 @@
 #include "base/buf.h"
 #include "base/histogram.h"
 #include "base/list.h"
+#include "base/version.h"
 #include "net/net.h"
 #include "raft/raft.h"
 #include "snapshot/snapshot.h"
@@ -31,6 +32,8 @@ struct peer_request;
  * history, which only cofre sends. */
 #define PEER_FROM_FIELD "X-Server-From"
 #define PEER_HISTORY_FIELD "X-Cofre-History"
+/* The etcd release whose rules a cofre node follows, if it knows one. */
+#define PEER_FOLLOWS_FIELD "X-Cofre-Follows"
 /* This path is served whatever history the sender has. */
 #define PEER_HOST_PATH "/cofre/host"
 
@@ -74,6 +77,11 @@ struct peer_callbacks {
      * `is_accepted`: that member has accepted this one's stream. */
     enum peer_history (*compare_history)(void *ctx, uint64_t from,
                                          const char *text, bool is_accepted);
+    /* Member `from` is about to send Raft messages, and has named these
+     * versions. May be NULL, as may `followed`, the own PEER_FOLLOWS_FIELD. */
+    void (*met)(void *ctx, uint64_t from, struct version server,
+                struct version followed);
+    struct version (*followed)(void *ctx);
     /* Bodies of GET /members and GET /version. */
     void (*members_json)(void *ctx, struct buf *out);
     void (*version_json)(void *ctx, struct buf *out);

@@ -478,6 +478,29 @@ enum peer_history peers_compare_history(const struct peers *peers,
                : PEER_HISTORY_SAME;
 }
 
+void peers_put_followed(const struct peers *peers, struct buf *out)
+{
+    const struct peer_callbacks *callbacks = &peers->config.callbacks;
+    struct version followed = callbacks->followed
+                                  ? callbacks->followed(callbacks->ctx)
+                                  : (struct version){0};
+    if (version_is_known(followed)) {
+        buf_printf(out, PEER_FOLLOWS_FIELD ": %s\r\n",
+                   version_format(followed).text);
+    }
+}
+
+void peers_note_versions(const struct peers *peers, uint64_t from,
+                         const struct http1 *http)
+{
+    const struct peer_callbacks *callbacks = &peers->config.callbacks;
+    if (callbacks->met) {
+        callbacks->met(callbacks->ctx, from,
+                       version_parse(http1_field(http, "X-Server-Version")),
+                       version_parse(http1_field(http, PEER_FOLLOWS_FIELD)));
+    }
+}
+
 void peers_put_identity(const struct peers *peers, struct buf *out)
 {
     buf_printf(out,
@@ -489,6 +512,7 @@ void peers_put_identity(const struct peers *peers, struct buf *out)
                "X-PeerURLs: %s\r\n",
                peers->config.self, peers->cluster_text, peers->config.own_urls);
     peers_put_history(peers, out);
+    peers_put_followed(peers, out);
 }
 
 uint32_t peer_get_stats(const struct peers *peers, struct peer_stats *ret,

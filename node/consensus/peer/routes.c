@@ -106,6 +106,7 @@ static uint64_t note_sender(struct peer_server *s)
     if (!parse_id(http1_field(&s->http, PEER_FROM_FIELD), &from)) {
         return 0;
     }
+    peers_note_versions(s->peers, from, &s->http);
     struct peer *p = peers_find(s->peers, from);
     if (p && !p->is_remote) {
         peer_instream_redial_soon(&p->in[PEER_MSGAPP]);

@@ -97,6 +97,7 @@ void peer_server_stream(struct peer_server *s, struct peer_outstream *o)
                "X-Server-Version: " ETCD_VERSION "\r\n",
                s->peers->cluster_text);
     peers_put_history(s->peers, &s->out);
+    peers_put_followed(s->peers, &s->out);
     http1_date(&s->out);
     buf_append_str(&s->out, "Transfer-Encoding: chunked\r\n\r\n");
     s->is_answered = true;

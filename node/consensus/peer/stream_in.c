@@ -130,6 +130,7 @@ static int peer_stream_in_on_head(void *ctx, const struct http1 *http)
         return ERR_REFUSED;
     }
     if (status == 200) {
+        peers_note_versions(peers, s->peer->id, http);
         s->status = 0;
         attach(s);
         return 0;

@@ -433,6 +433,11 @@ uint64_t replica_term(const struct replica *r)
     return raft_term(r->raft);
 }
 
+bool replica_hears_leader(const struct replica *r)
+{
+    return raft_hears_leader(r->raft);
+}
+
 bool replica_has_leader(struct replica *r)
 {
     struct raft_status now;

@@ -351,6 +351,7 @@ bool replica_is_learner(const struct replica *r);
 uint64_t replica_term(const struct replica *r);
 /* True when a leader is known. */
 bool replica_has_leader(struct replica *r);
+bool replica_hears_leader(const struct replica *r); /* raft_hears_leader() */
 /* Milliseconds (replica_tick time) since the leader was lost; 0: there is a
  * leader. */
 uint64_t replica_leaderless_ms(struct replica *r);

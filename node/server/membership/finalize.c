@@ -75,11 +75,8 @@ finalize_describe(const struct node *n, struct version_reports reports,
         finalize_add_obstacles(n, reports, arena, r);
     }
     if (version_is_inherited(cluster)) {
-        struct version followed = version_is_known(n->followed_version)
-                                      ? n->followed_version
-                                      : version_assumed(cluster);
         r->followed_version =
-            arena_strdup(arena, version_format(followed).text);
+            arena_strdup(arena, version_format(n->followed_version).text);
         finalize_add_calls(n, arena, r);
     }
     return r;

@@ -28,19 +28,18 @@ struct version versions_lowest(struct version_reports reports)
 }
 
 struct version versions_decide(struct version_reports reports,
-                               struct version cluster, struct version followed)
+                               struct version cluster, struct version origin)
 {
     const struct version none = {0}, first = {3, 5, 0};
     if (!version_is_less(cluster, first)) {
         return none;
     }
-    /* A restored cluster has no version, but follows a release. */
     bool is_inherited =
-        version_is_inherited(cluster) || version_is_inherited(followed);
+        version_is_inherited(cluster) || version_is_inherited(origin);
     struct version to = !is_inherited ? version_parse(ETCD_STORAGE_VERSION)
-                        : version_is_less(followed, first)
+                        : version_is_less(origin, first)
                             ? first
-                            : version_series(followed);
+                            : version_series(origin);
     struct version lowest = versions_lowest(reports);
     to = version_is_less(lowest, to) ? lowest : to;
     if (!version_rules_are_complete(reports)) {

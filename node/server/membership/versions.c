@@ -33,7 +33,8 @@ struct node_versions {
     uint32_t ended_count;
     /* Rounds are numbered from 1. */
     uint64_t begun_round, ended_round, wanted_round;
-    bool holds_start; /* see node_versions_open() */
+    struct version restored_series; /* unknown: none */
+    bool holds_start;               /* see node_versions_open() */
 };
 
 static bool versions_is_final(const struct node *n)
@@ -84,6 +85,23 @@ static void versions_follow(struct node *n, struct version_reports reports)
              LOG_STR("etcd-version", text.text));
 }
 
+void node_versions_met(void *node, uint64_t from, struct version server,
+                       struct version followed)
+{
+    struct node *n = node;
+    /* The second report stands for all other members. */
+    const struct version_report reports[] = {
+        {.server = server, .followed = followed}, {0}};
+    if (members_find(node_known_members(n), from)) {
+        versions_follow(n, (struct version_reports){reports, 2});
+    }
+}
+
+struct version node_versions_followed(void *node)
+{
+    return ((const struct node *)node)->followed_version;
+}
+
 /* ---- rounds ---- */
 
 static void versions_begin(struct node_versions *v);
@@ -106,8 +124,11 @@ static void versions_finish(struct node_versions *v)
     versions_follow(n, reports);
     versions_release_start(v);
     node_publish_checked(n, versions_lowest(reports));
-    struct version to = versions_decide(
-        reports, version_parse(n->cluster_version), n->followed_version);
+    struct version origin = version_is_known(n->followed_version)
+                                ? n->followed_version
+                                : v->restored_series;
+    struct version to =
+        versions_decide(reports, version_parse(n->cluster_version), origin);
     if (version_is_known(to) && versions_leads(n)) {
         node_publish_version(n, to);
     }
@@ -222,13 +243,13 @@ bool node_versions_open(struct node *n)
     v->node = n;
     if (file_read(path, &text) == 0) {
         versions_adopt(n, version_parse(buf_text(&text)));
+        buf_append_str(&text, ".0");
+        v->restored_series = version_parse(buf_text(&text));
     }
     free(path);
     buf_release(&text);
-    bool is_joining = n->cluster_version == NULL && n->joined.count;
     if (!version_is_known(n->followed_version) && !n->repair.lacks_store &&
-        (is_joining ||
-         version_is_inherited(version_parse(n->cluster_version)))) {
+        version_is_inherited(version_parse(n->cluster_version))) {
         node_versions_refresh(n);
         v->holds_start = v->waiting > 0;
     }

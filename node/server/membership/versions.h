@@ -31,9 +31,11 @@ struct version_reports {
 
 /* The lowest series among this member and those that have responded. */
 struct version versions_lowest(struct version_reports reports);
-/* The cluster version that the leader should propose; unknown: none. */
+/* The cluster version that the leader should propose; unknown: none. `origin`:
+ * the followed release, or the series of a restored snapshot; may be unknown.
+ */
 struct version versions_decide(struct version_reports reports,
-                               struct version cluster, struct version followed);
+                               struct version cluster, struct version origin);
 /* The release to follow instead of `followed`, which it may equal. */
 struct version versions_choose_followed(struct version_reports reports,
                                         struct version followed);
@@ -41,8 +43,8 @@ struct version versions_choose_followed(struct version_reports reports,
 /* ---- versions.c: requests the reports ---- */
 
 /* Reads the followed release, or asks the other members for it. Call it before
- * entries are applied. True: run the loop, which stops when it is known or
- * nobody knows it. */
+ * the entries of the own log are applied. True: run the loop, which stops when
+ * it is known or nobody knows it. */
 bool node_versions_open(struct node *n);
 void node_versions_start(struct node *n);
 void node_versions_stop(struct node *n);
@@ -52,6 +54,11 @@ uint64_t node_versions_refresh(struct node *n);
  * the loop continues. */
 bool node_versions_since(const struct node *n, uint64_t refresh,
                          struct version_reports *ret);
+/* The callbacks of `peer`. They make the release known before a member's first
+ * entry arrives, whereas a round may have failed just before it connected. */
+void node_versions_met(void *node, uint64_t from, struct version server,
+                       struct version followed);
+struct version node_versions_followed(void *node);
 /* For events that may change the versions: an election or a new member. */
 void node_versions_changed(struct node *n);
 

@@ -56,7 +56,7 @@ void node_offer_snapshot(struct node *n)
         raft_compact(raft, end);
     } else if (now.first_index == 1 && index &&
                (limits_revision(apply_limits(n->store.apply)) ||
-                version_is_known(n->followed_version))) {
+                version_is_inherited(version_parse(n->cluster_version)))) {
         /* A new member then gets a snapshot. It may be an etcd member, which
          * cannot apply the entries that have set limits, or may not follow the
          * release by whose rules the old entries were applied. */

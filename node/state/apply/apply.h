@@ -161,6 +161,7 @@ enum apply_quirk {
      * again, so its own entries contain neither. */
     QUIRK_OLD_DECODER = 1 << 10,
 };
+uint32_t apply_quirks_of(struct version etcd);
 /* Adopts the quirks of the release `etcd`, which may be unknown, if the cluster
  * version is inherited. Otherwise there are none. */
 void apply_follow_etcd(struct apply *a, struct version cluster,

@@ -4,6 +4,8 @@
  * the release that it follows, because members that disagree about one entry
  * diverge permanently.
  */
+#include <sys/param.h>
+
 #include "internal.h"
 
 enum { NEVER = UINT16_MAX };
@@ -26,7 +28,7 @@ static const struct {
     {QUIRK_OLD_DECODER, NEVER, NEVER},
 };
 
-static uint32_t quirks_of(struct version etcd)
+uint32_t apply_quirks_of(struct version etcd)
 {
     uint32_t found = 0;
     for (size_t i = 0; i < sizeof quirks / sizeof *quirks; i++) {
@@ -38,12 +40,23 @@ static uint32_t quirks_of(struct version etcd)
     return found;
 }
 
+/* etcd's files do not record its release. Without it, entries are applied as by
+ * the newest one: those left in etcd's log that an older one would accept are
+ * mostly denials, which etcd does not flush. The clients of older releases are
+ * still served, because that affects no entry. */
+static uint32_t quirks_of_unknown(struct version series)
+{
+    struct version newest = {series.major, MAX(series.minor, 5), NEVER - 1};
+    return apply_quirks_of(newest) |
+           (apply_quirks_of(series) & (QUIRK_OPEN_CALLS | QUIRK_OPEN_STATUS));
+}
+
 void apply_follow_etcd(struct apply *a, struct version cluster,
                        struct version etcd)
 {
     a->quirks = !version_is_inherited(cluster) ? 0
-                : version_is_known(etcd)       ? quirks_of(etcd)
-                                         : quirks_of(version_assumed(cluster));
+                : version_is_known(etcd)       ? apply_quirks_of(etcd)
+                                               : quirks_of_unknown(cluster);
     auth_accept_any_range(a->auth, a->quirks & QUIRK_ANY_PERMISSION_RANGE);
 }
 

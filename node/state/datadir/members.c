@@ -1,6 +1,7 @@
 /* Writes the members and the identity of a cluster to a store that is not in
  * use. */
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -106,11 +107,13 @@ int restore_begin_history(const char *member, const struct members *ms,
     char *store = mem_printf("%s/store.mdb", member);
     int err = restore_edit_store(store, ms, &former);
     free(store);
-    /* The first leader gives the new cluster the version of this release. */
+    /* The first leader gives the new cluster this version. */
     if (err == 0 && version_is_inherited(former.version)) {
-        err = restore_put_file(
-            member, VERSION_FOLLOWED_FILE,
-            slice_str(version_format(version_assumed(former.version)).text));
+        char *series = mem_printf("%" PRIu32 ".%" PRIu32, former.version.major,
+                                  former.version.minor);
+        err =
+            restore_put_file(member, VERSION_FOLLOWED_FILE, slice_str(series));
+        free(series);
     }
     if (err) {
         return err;

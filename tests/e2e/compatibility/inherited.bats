@@ -37,6 +37,10 @@ key() { # NAME: as a JSON field
     printf '"key":"%s"' "$(printf %s "$1" | base64)"
 }
 
+nested() { # OPERATION KEY: a Txn in a Txn
+    echo "{\"success\":[{\"request_txn\":{\"success\":[{\"$1\":{$(key "$2")}}]}}]}"
+}
+
 # An etcd member 1 and a cofre node 2, with users, and a key that only root may access.
 start_pair() { # VERSION
     use_etcd "$1"
@@ -92,7 +96,6 @@ start_pair() { # VERSION
 @test "what exceeds a user's permissions is rejected by cofre, and applied if etcd accepts it" {
     local member
     start_pair 3.5.9
-    nested() { echo "{\"success\":[{\"request_txn\":{\"success\":[{\"$1\":{$(key "$2")}}]}}]}"; }
     is_rejected "permission denied" 2 ann kv/txn "$(nested request_range secret)"
     is_rejected "user name is empty" 2 - kv/txn "$(nested request_put by-cofre)"
     is_served 1 ann kv/txn "$(nested request_put by-etcd)"
@@ -135,6 +138,26 @@ start_pair() { # VERSION
         is "b c valid" "$(ctl_on "$member" get "" --prefix --keys-only | xargs)"
     done
     wait_for 15 has_same_hash 2 1
+}
+
+@test "a node that cannot ask for the release at its start still applies entries by it" {
+    use_etcd 3.5.9
+    PROGRAM=$OLD start_cluster 3 --bcrypt-cost 4
+    wait_for 15 has_version 3 3.5.0
+    add_people
+    export ETCDCTL_USER=root:r00t-canary
+    node_stop 3
+    wait_for 15 is_served 1 ann kv/txn "$(nested request_put by-etcd)"
+    node_signal 1 STOP
+    node_signal 2 STOP
+    echo "$COFRE" >"$DIR/3.as"
+    run_member 3
+    wait_for 15 has_version 3 3.5.0
+    is "" "$(version_field 3 follows)"
+    node_signal 1 CONT
+    node_signal 2 CONT
+    wait_for 30 has_lines 1 by-etcd ctl_on 3 get by-etcd
+    wait_for 15 has_same_hash 3 1
 }
 
 returns_after_using_features() { # VERSION

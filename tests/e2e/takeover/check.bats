@@ -51,7 +51,7 @@ files() {
     curl -sf "$(node_url 1)/v3/maintenance/alarm" -d '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":1}'
     node_kill 3
     run -7 ctl_on 1 migrate check
-    has "$output" "m1 has keys of the v2 API"
+    has "$output" "m1 has keys or directories of the v2 API"
     has "$output" "m1: the data directory has keys of the v2 API"
     has_lines 1 "the alarm NOSPACE is active" echo "$output"
     has "$output" "m3 is not responding"
@@ -115,4 +115,30 @@ EOF
     chown root root/data/etcd
     run -7 ctl migrate check
     has "$output" "cannot write to /data/etcd: Permission denied"
+}
+
+@test "the check does not mistake one member for another with the same client URL" {
+    PROGRAM=$OLD start_cluster 2
+    restart_as "$COFRE" 1
+    restart_as "$OLD" 2 --advertise-client-urls "$(node_url 1)"
+    wait_for 15 has_lines 2 "$(node_url 1)" ctl member list
+    run -7 ctl_on 1 migrate check
+    has "$output" "m2 is not responding: its client URL $(node_url 1) leads to another member"
+    run -0 ctl migrate check
+    has "$output" "m2: etcd 3.5.9"
+}
+
+@test "a standby is no problem, but its calls must be listed too" {
+    PROGRAM=$OLD start_cluster 1
+    wait_for 15 has_version 1 3.5.0
+    restart_as "$COFRE" 1
+    free_port >"$DIR/2.client"
+    free_port >"$DIR/2.peer"
+    run_member 2 --initial-cluster-state auto --initial-cluster "m2=$(peer_url 2)" --standby-of "$(peer_url 1)"
+    wait_for 30 has_lines 2 ', started, ' ctl member list
+    run -0 ctl migrate check
+    has "$output" "m2 was not checked: it is a standby"
+    run -7 ctl migrate finalize --dry-run
+    has "$output" "the calls to m2 are unknown"
+    wait_for 15 ctl_on 2 migrate finalize --dry-run
 }

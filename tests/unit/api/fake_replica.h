@@ -19,6 +19,11 @@ bool replica_has_leader(struct replica *r)
 {
     return fake.has_leader;
 }
+
+bool replica_hears_leader(const struct replica *r)
+{
+    return fake.has_leader;
+}
 uint32_t replica_sync_ms(const struct replica *r)
 {
     return fake.sync_ms;

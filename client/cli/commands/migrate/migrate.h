@@ -2,7 +2,7 @@
 #ifndef CLIENT_CLI_MIGRATE_H
 #define CLIENT_CLI_MIGRATE_H
 
-#include "cli/cli.h"
+#include "cli/core/members.h"
 
 /* What `migrate check` has found, as lines to print. */
 struct migrate_report {
@@ -13,9 +13,22 @@ struct migrate_report {
 /* migrate.c: adds a line, with its control characters escaped. */
 void migrate_add(struct buf *lines, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* migrate.c: a client for the member's endpoints; NULL: it has no valid one. */
-struct cli_member;
-struct cofre *migrate_open(struct cli *x, const struct cli_member *m);
+/* migrate.c: the members; exits the process if the endpoint cannot list them.
+ */
+struct cli_member *migrate_members(struct cli *x, size_t *ret_count);
+
+/* A connection on which the member itself has responded. */
+struct migrate_link {
+    struct cofre *client; /* NULL: there is none, because of `why` */
+    const char *endpoint, *why;
+    struct cofre_reply *status;
+};
+/* migrate.c: tries the member's client URLs, and then --endpoints, because a
+ * URL such as localhost may lead to another member. */
+struct migrate_link migrate_reach(struct cli *x, const struct cli_member *m);
+void migrate_leave(struct migrate_link *link);
+/* migrate.c: exits the process if `code` shows that the user may not ask. */
+void migrate_need_root(struct cofre *c, int code);
 
 /* migrate_check.c, migrate_finalize.c */
 void migrate_run_check(struct cli *x, int argc, char **argv);

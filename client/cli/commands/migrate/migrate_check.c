@@ -3,13 +3,11 @@
 #include <inttypes.h>
 #include <jansson.h>
 
+#include "apply/apply.h"
 #include "base/text.h"
 #include "base/version.h"
 #include "cli/commands/cluster/findings.h"
-#include "cli/core/members.h"
 #include "migrate.h"
-
-enum { QUOTA_WARNING_PERCENT = 80 };
 
 /* The releases that tests/migration has run against. */
 static const struct {
@@ -22,8 +20,9 @@ static const struct {
 
 struct checked_member {
     const struct cli_member *is;
-    const char *cofre;   /* its version; NULL: it runs etcd, or is unknown */
-    struct version etcd; /* unknown: it runs cofre, or has not responded */
+    const char *endpoint; /* NULL: it was not reached */
+    const char *cofre;    /* its version; NULL: it runs etcd, or is unknown */
+    struct version etcd;  /* unknown: it runs cofre, or has not responded */
     struct version cluster;
     uint64_t bytes, quota_bytes; /* quota 0: none, or unknown */
     bool is_leader;
@@ -92,42 +91,38 @@ static void check_note_status(struct cli *x, struct checked_cluster *all,
     check_status_errors(m, s, &all->report.problems);
 }
 
-/* False: the member has not responded. Only cofre has the Findings service. */
-static bool check_status(struct cli *x, struct checked_cluster *all,
+/* Only cofre has the Findings service. A learner that has started does not
+ * affect the quorum, and may be a standby or reject logins. */
+static void check_status(struct cli *x, struct checked_cluster *all,
                          struct checked_member *m)
 {
-    struct cofre *c = migrate_open(x, m->is);
-    if (c == NULL) {
+    struct migrate_link link = migrate_reach(x, m->is);
+    struct cofre_reply *findings = NULL;
+    Pbf__ListRequest request = PBF__LIST_REQUEST__INIT;
+    request.is_cached = true;
+    if (link.client) {
+        int code = cli_try_call(link.client, &request.base, &findings);
+        migrate_need_root(link.client, code);
+        link.why = code == COFRE_OK || code == COFRE_UNIMPLEMENTED
+                       ? NULL
+                       : cofre_error_text(link.client);
+    }
+    if (link.why == NULL) {
+        m->endpoint = link.endpoint;
+        check_note_status(x, all, m, link.status, findings);
+    } else if (m->is->name[0] == '\0') {
         migrate_add(&all->report.problems,
                     "member %" PRIx64 " has not started; start or remove it",
                     m->is->id);
-        return false;
-    }
-    struct cofre_reply *status = NULL, *findings = NULL;
-    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
-    Pbf__ListRequest list = PBF__LIST_REQUEST__INIT;
-    list.is_cached = true;
-    int code = cli_try_call(c, &request.base, &status);
-    code = code ? code : cli_try_call(c, &list.base, &findings);
-    bool has_responded = status && (findings || code == COFRE_UNIMPLEMENTED);
-    if (has_responded) {
-        check_note_status(x, all, m, status, findings);
-    } else if (code == COFRE_PERMISSION_DENIED ||
-               code == COFRE_INVALID_ARGUMENT) {
-        cli_exit(CLI_EXIT_ERROR, "%s; run this command as the user root",
-                 cofre_error_text(c));
-    } else if (m->is->is_learner && strstr(cofre_error_text(c), "learner")) {
-        migrate_add(&all->report.warnings,
-                    "%s was not checked, because the learner rejects logins",
-                    m->is->name);
+    } else if (m->is->is_learner) {
+        migrate_add(&all->report.warnings, "%s was not checked: %s",
+                    m->is->name, link.why);
     } else {
         migrate_add(&all->report.problems, "%s is not responding: %s",
-                    m->is->name, cofre_error_text(c));
+                    m->is->name, link.why);
     }
-    cofre_reply_free(status);
     cofre_reply_free(findings);
-    cofre_close(c);
-    return has_responded;
+    migrate_leave(&link);
 }
 
 static json_t *check_parse(struct buf *page)
@@ -143,8 +138,8 @@ static void check_v2(const struct checked_member *m, struct buf *page,
     const json_t *top = json_object_get(root, "node");
     if (json_array_size(json_object_get(top, "nodes"))) {
         migrate_add(&report->problems,
-                    "%s has keys of the v2 API, which are not migrated; move "
-                    "their clients to v3, and delete the keys",
+                    "%s has keys or directories of the v2 API, which are not "
+                    "migrated; move their clients to v3, and delete them",
                     m->is->name);
     } else if (top || json_object_get(root, "errorCode")) {
         migrate_add(&report->warnings,
@@ -164,8 +159,7 @@ static void check_pages(struct cli *x, struct checked_cluster *all,
     struct cli_metrics list[PAGES];
     for (size_t i = 0; i < PAGES; i++) {
         buf_init(&pages[i], CLI_METRICS_MAX);
-        list[i] =
-            (struct cli_metrics){m->is->endpoints[0], &pages[i], 0, paths[i]};
+        list[i] = (struct cli_metrics){m->endpoint, &pages[i], 0, paths[i]};
     }
     cli_read_all_metrics(x, list, m->cofre ? METRICS : PAGES,
                          cli_metrics_timeout_ms(x));
@@ -238,6 +232,19 @@ static void check_versions(struct checked_cluster *all)
                     "etcd %s is outside the range of releases that cofre is "
                     "tested with",
                     version_format(first->etcd).text);
+    }
+}
+
+/* A node learns etcd's release only from another member. */
+static void check_single_member(struct checked_cluster *all)
+{
+    struct version etcd = all->members[0].etcd;
+    if (all->count == 1 && version_is_inherited(etcd) &&
+        !(apply_quirks_of(etcd) & QUIRK_OPEN_CALLS)) {
+        migrate_add(&all->report.warnings,
+                    "unlike etcd %s, a single node serves the member list and "
+                    "lease calls without a login until you finalize",
+                    version_format(etcd).text);
     }
 }
 
@@ -354,16 +361,18 @@ void migrate_run_check(struct cli *x, int argc, char **argv)
     }
     cli_begin(x, CLI_SIMPLE);
     cli_connect(x, true);
-    const struct cli_member *members = cli_members(x, true, &all.count);
+    const struct cli_member *members = migrate_members(x, &all.count);
     all.members =
         arena_zalloc(&x->flags.arena, (all.count + 1) * sizeof *all.members);
     for (size_t i = 0; i < all.count; i++) {
         all.members[i].is = &members[i];
-        if (check_status(x, &all, &all.members[i])) {
+        check_status(x, &all, &all.members[i]);
+        if (all.members[i].endpoint) {
             check_pages(x, &all, &all.members[i]);
         }
     }
     check_versions(&all);
+    check_single_member(&all);
     check_quotas(x, &all);
     check_print_members(x, &all);
     const struct cli_member *local =

@@ -1,7 +1,6 @@
 /* migrate finalize: raises the cluster version, or shows what that would do. */
 #include "base/text.h"
 #include "base/version.h"
-#include "cli/core/members.h"
 #include "migrate.h"
 #include "proto/migration.pb-c.h"
 
@@ -55,30 +54,30 @@ static void finalize_note(struct arena *a, const char *member,
 static void finalize_ask_all(struct cli *x, struct finalize_preview *p)
 {
     size_t count;
-    const struct cli_member *members = cli_members(x, true, &count);
+    const struct cli_member *members = migrate_members(x, &count);
     Pbmig__FinalizeRequest request = PBMIG__FINALIZE_REQUEST__INIT;
     request.dry_run = true;
     for (size_t i = 0; i < count; i++) {
-        struct cofre *c = migrate_open(x, &members[i]);
+        const char *name =
+            members[i].name[0] ? members[i].name : "a new member";
+        struct migrate_link link = migrate_reach(x, &members[i]);
         struct cofre_reply *reply = NULL;
-        int code =
-            c ? cli_try_call(c, &request.base, &reply) : COFRE_UNAVAILABLE;
-        if (code == COFRE_OK) {
-            finalize_note(&x->flags.arena, members[i].name,
+        if (link.client) {
+            int code = cli_try_call(link.client, &request.base, &reply);
+            migrate_need_root(link.client, code);
+            link.why = code == COFRE_UNIMPLEMENTED
+                           ? "it runs etcd, or cofre 0.5 or earlier"
+                           : cofre_error_text(link.client);
+        }
+        if (reply) {
+            finalize_note(&x->flags.arena, name,
                           CLI_MESSAGE(Pbmig__FinalizeResponse, reply), p);
-        } else if (code == COFRE_PERMISSION_DENIED ||
-                   code == COFRE_INVALID_ARGUMENT) {
-            cli_exit(CLI_EXIT_ERROR, "%s; run this command as the user root",
-                     cofre_error_text(c));
-        } else if (c) {
-            migrate_add(&p->gaps, "the calls to %s are unknown: %s",
-                        members[i].name,
-                        code == COFRE_UNIMPLEMENTED
-                            ? "it runs etcd, or cofre 0.5 or earlier"
-                            : cofre_error_text(c));
+        } else {
+            migrate_add(&p->gaps, "the calls to %s are unknown: %s", name,
+                        link.why);
         }
         cofre_reply_free(reply);
-        cofre_close(c);
+        migrate_leave(&link);
     }
 }
 
@@ -144,5 +143,6 @@ void migrate_run_finalize(struct cli *x, int argc, char **argv)
            ". A rollback to an older etcd has to go through etcd " ETCD_SERIES
            ".\n");
     finalize_print("These calls are now rejected:", &p.calls);
+    finalize_print("The list of calls is incomplete:", &p.gaps);
     cli_quit(0);
 }

@@ -3,7 +3,6 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "cli/core/members.h"
 #include "datadir/datadir.h"
 #include "migrate.h"
 
