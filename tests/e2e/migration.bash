@@ -19,9 +19,12 @@ has_version() { # MEMBER CLUSTER-VERSION
     is "$2" "$(version_field "$1" etcdcluster)"
 }
 
+hash_at() { # MEMBER REVISION
+    ctl_on "$1" endpoint hashkv --rev "$2" -w json | jq -e '.[0].HashKV.hash'
+}
+
 has_same_hash() { # MEMBER OTHER
     local revision expected
-    hash_at() { ctl_on "$1" endpoint hashkv --rev "$revision" -w json | jq -e '.[0].HashKV.hash'; }
     revision=$(ctl_on "$2" get x -w json | jq .header.revision) &&
-        expected=$(hash_at "$2") && is "$expected" "$(hash_at "$1")"
+        expected=$(hash_at "$2" "$revision") && is "$expected" "$(hash_at "$1" "$revision")"
 }

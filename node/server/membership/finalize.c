@@ -2,7 +2,7 @@
  * member has just shown that it can run with the new one. */
 #include "base/clock.h"
 #include "proto/migration.pb-c.h"
-#include "proto/rpcs.h"
+#include "proto/proto.h"
 #include "publish.h"
 #include "server/member/node.h"
 #include "versions.h"

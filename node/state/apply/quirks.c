@@ -4,8 +4,6 @@
  * the release that it follows, because members that disagree about one entry
  * diverge permanently.
  */
-#include <sys/param.h>
-
 #include "internal.h"
 
 enum { NEVER = UINT16_MAX };
@@ -46,7 +44,8 @@ uint32_t apply_quirks_of(struct version etcd)
  * still served, because that affects no entry. */
 static uint32_t quirks_of_unknown(struct version series)
 {
-    struct version newest = {series.major, MAX(series.minor, 5), NEVER - 1};
+    struct version newest = {series.major, series.minor < 5 ? 5 : series.minor,
+                             NEVER - 1};
     return apply_quirks_of(newest) |
            (apply_quirks_of(series) & (QUIRK_OPEN_CALLS | QUIRK_OPEN_STATUS));
 }

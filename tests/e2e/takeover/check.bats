@@ -135,7 +135,7 @@ EOF
     free_port >"$DIR/2.client"
     free_port >"$DIR/2.peer"
     run_member 2 --initial-cluster-state auto --initial-cluster "m2=$(peer_url 2)" --standby-of "$(peer_url 1)"
-    wait_for 30 has_lines 2 ', started, ' ctl member list
+    wait_for 30 has_lines 1 ', standby, m2,' ctl member list
     run -0 ctl migrate check
     has "$output" "m2 was not checked: it is a standby"
     run -7 ctl migrate finalize --dry-run

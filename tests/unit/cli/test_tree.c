@@ -44,7 +44,7 @@ static void test_suggestions(void **state)
     assert_true(
         slice_eq_str(buf_slice(&out), "\nDid you mean this?\n\twatch\n\n"));
     buf_reset(&out, 0);
-    cli_tree_suggest(&cli_root, "m", &out);
+    cli_tree_suggest(&cli_etcdctl_root, "m", &out);
     assert_true(slice_eq_str(buf_slice(&out),
                              "\nDid you mean this?\n\tmove-leader\n\tmember\n"
                              "\tmake-mirror\n\n"));
