@@ -84,10 +84,10 @@ class Load:
         )
 
     def risky_op(self, key: str, for_cofre: bool) -> tuple[Json, bool]:
-        """An operation that releases of etcd treat differently, and whether it exposes or
-        changes keys outside of the user's permissions."""
+        """An operation that releases of etcd treat differently, and whether it exceeds
+        the user's permissions."""
         choices = [
-            (put(key, lease=FOREIGN_LEASE), False),
+            (put(key, lease=FOREIGN_LEASE), True),
             (put("inbox/x", prev_kv=True), True),
             (nested(put("other/x")), True),
             (nested({"request_delete_range": {"key": encode("other/x")}}), True),

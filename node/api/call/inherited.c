@@ -1,28 +1,12 @@
 /*
- * While the cluster version is inherited, entries are applied with the quirks
- * of an older etcd (apply/quirks.c). So that they cannot be exploited through
- * this member, it checks a request by the current rules before it proposes it,
- * and writes the entry in a form on which all members agree.
+ * While the cluster version is inherited, members may apply entries with the
+ * quirks of an older etcd (apply/quirks.c). This member proposes only entries
+ * that every release applies alike: it checks a request by the current rules
+ * first, and encodes it in a form on which all agree.
  */
 #include "internal.h"
 
 /* ---- permissions ---- */
-
-/* A key that joins a foreign lease exposes no other key, so a Txn may attach
- * one if etcd allowed that. */
-static int inherited_check_txn(struct api_call *c,
-                               const struct auth_caller *caller,
-                               const Pb__TxnRequest *txn)
-{
-    struct apply *apply = c->api->config.apply;
-    int err = apply_check_txn(apply, caller, txn);
-    if (err && apply_quirks(apply) & QUIRK_TXN_LEASE_UNCHECKED &&
-        apply_check_txn_keys(apply, caller, txn) == 0) {
-        api_note_tolerated(c->api, c->call, err);
-        return 0;
-    }
-    return err;
-}
 
 /* Puts need no check here, because every release checks them. */
 static int inherited_check(struct api_call *c, const struct auth_caller *caller,
@@ -31,7 +15,10 @@ static int inherited_check(struct api_call *c, const struct auth_caller *caller,
     struct apply *apply = c->api->config.apply;
     switch (field) {
     case ENTRY_TXN:
-        return inherited_check_txn(c, caller, request);
+        return apply_alarm_active(apply, PB__ALARM_TYPE__NOSPACE) &&
+                       apply_cost_txn(request)
+                   ? ERR_NO_SPACE
+                   : apply_check_txn(apply, caller, request);
     case ENTRY_DELETE_RANGE:
         return apply_check_delete(apply, caller, request);
     case ENTRY_LEASE_REVOKE:
@@ -45,55 +32,46 @@ static int inherited_check(struct api_call *c, const struct auth_caller *caller,
 
 /* ---- guards ---- */
 
-static bool inherited_names_revision(const Pb__RequestOp *op)
-{
-    return op->request_case == PB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
-           op->request_range->revision > 0;
-}
-
 /* A range at a compacted or future revision must reject its Txn, but with
- * QUIRK_TXN_RANGES_UNCHECKED only a nested one does. So each branch gets a last
- * operation, the guard: a nested Txn that repeats such ranges for one key.
- * Returns their number. */
-static size_t inherited_add_guard(struct arena *arena, Pb__RequestOp ***ops,
-                                  size_t *count)
+ * QUIRK_TXN_RANGES_DROPPED only a nested one does. So each branch gets a last
+ * operation, the guard: a nested Txn that repeats such ranges for one key. */
+static Pb__RequestOp **inherited_make_guard(struct arena *arena,
+                                            Pb__RequestOp **ops, size_t count)
 {
-    Pb__TxnRequest *guard = arena_alloc(arena, sizeof *guard);
-    pb__txn_request__init(guard);
-    guard->success = arena_alloc(arena, (*count + 1) * sizeof *guard->success);
-    Pb__RequestOp **all = arena_alloc(arena, (*count + 1) * sizeof *all);
-    for (size_t i = 0; i < *count; i++) {
-        all[i] = (*ops)[i];
-        if (inherited_names_revision(all[i])) {
-            Pb__RangeRequest *range = arena_alloc(arena, sizeof *range);
-            pb__range_request__init(range);
-            range->key = all[i]->request_range->key;
-            range->revision = all[i]->request_range->revision;
-            range->count_only = true;
-            Pb__RequestOp *op = arena_alloc(arena, sizeof *op);
-            *op = *all[i];
-            op->request_range = range;
-            guard->success[guard->n_success++] = op;
+    Pb__TxnRequest *txn = arena_alloc(arena, sizeof *txn);
+    pb__txn_request__init(txn);
+    txn->success = arena_alloc(arena, (count + 1) * sizeof *txn->success);
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i]->request_case == PB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+            ops[i]->request_range->revision != 0) {
+            Pb__RequestOp *op = arena_dup(arena, ops[i], sizeof *op);
+            op->request_range = arena_alloc(arena, sizeof *op->request_range);
+            pb__range_request__init(op->request_range);
+            op->request_range->key = ops[i]->request_range->key;
+            op->request_range->revision = ops[i]->request_range->revision;
+            op->request_range->count_only = true;
+            txn->success[txn->n_success++] = op;
         }
     }
-    Pb__RequestOp *last = all[(*count)++] = arena_alloc(arena, sizeof *last);
-    pb__request_op__init(last);
-    last->request_case = PB__REQUEST_OP__REQUEST_REQUEST_TXN;
-    last->request_txn = guard;
-    *ops = all;
-    return guard->n_success;
+    Pb__RequestOp *guard = arena_alloc(arena, sizeof *guard);
+    pb__request_op__init(guard);
+    guard->request_case = PB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    guard->request_txn = txn;
+    return arena_dup(arena, &guard, sizeof guard);
 }
 
-static bool inherited_guard(struct arena *arena, Pb__TxnRequest *txn)
+/* A message that adds the guards if it follows the Txn; empty: none is needed.
+ */
+static Pb__TxnRequest inherited_make_guards(struct arena *arena,
+                                            const Pb__TxnRequest *txn)
 {
-    Pb__TxnRequest guarded = *txn;
-    size_t count =
-        inherited_add_guard(arena, &guarded.success, &guarded.n_success) +
-        inherited_add_guard(arena, &guarded.failure, &guarded.n_failure);
-    if (count) {
-        *txn = guarded;
-    }
-    return count > 0;
+    Pb__TxnRequest guards = PB__TXN_REQUEST__INIT;
+    guards.success = inherited_make_guard(arena, txn->success, txn->n_success);
+    guards.failure = inherited_make_guard(arena, txn->failure, txn->n_failure);
+    guards.n_success = guards.n_failure =
+        guards.success[0]->request_txn->n_success ||
+        guards.failure[0]->request_txn->n_success;
+    return guards;
 }
 
 void api_inherited_drop_guard(struct buf *response)
@@ -156,9 +134,15 @@ int api_inherited_prepare(struct api_call *c, const struct auth_caller *caller,
     if (err) {
         return err;
     }
-    c->has_guard = field == ENTRY_TXN && inherited_guard(arena, request);
-    uint8_t *encoded =
-        arena_alloc(arena, protobuf_c_message_get_packed_size(request) + 1);
-    *message = slice_of(encoded, protobuf_c_message_pack(request, encoded));
+    Pb__TxnRequest guards = PB__TXN_REQUEST__INIT;
+    if (field == ENTRY_TXN) {
+        guards = inherited_make_guards(arena, request);
+    }
+    size_t size = protobuf_c_message_get_packed_size(request);
+    c->guard_bytes = (uint32_t)pb__txn_request__get_packed_size(&guards);
+    uint8_t *encoded = arena_alloc(arena, size + c->guard_bytes + 1);
+    protobuf_c_message_pack(request, encoded);
+    pb__txn_request__pack(&guards, encoded + size);
+    *message = slice_of(encoded, size + c->guard_bytes);
     return 0;
 }

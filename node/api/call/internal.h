@@ -54,7 +54,7 @@ struct api_call {
     uint64_t requested_ms, ready_ms;
     uint64_t index;
     bool is_read;
-    bool has_guard;              /* see inherited.c */
+    uint32_t guard_bytes; /* at the end of the request; see inherited.c */
     struct api_recheck *recheck; /* see propose.c */
     struct waiter wait;
     /* Called after the proposal was applied without an error, or when the read
@@ -181,7 +181,5 @@ int api_check_reserved(struct api *a, const struct auth_caller *caller,
 /* Returns `err`, the result of authorizing the call, or 0 if the etcd release
  * that this member follows would serve the call. */
 int api_tolerate(struct api *a, const struct grpc_call *call, int err);
-/* Records that the call is served in spite of `err`. */
-void api_note_tolerated(struct api *a, const struct grpc_call *call, int err);
 
 #endif

@@ -205,7 +205,7 @@ static void api_call_proposal_done(struct replica_proposal *p, int err)
     if (err) {
         api_call_fail(c, err);
     } else {
-        if (c->has_guard) {
+        if (c->guard_bytes) {
             api_inherited_drop_guard(&c->out.body);
         }
         c->proceed(c);
@@ -243,8 +243,11 @@ static void api_propose_inherited(struct api_call *c,
     } else {
         struct arena *own = grpc_call_arena(c->call);
         c->recheck = arena_alloc(own, sizeof *c->recheck);
-        *c->recheck =
-            (struct api_recheck){field, arena_slice(own, message), proceed};
+        /* The hooks need the client's request if it is denied. */
+        message = message.data == grpc_call_message(c->call).data
+                      ? grpc_call_keep_message(c->call)
+                      : arena_slice(own, message);
+        *c->recheck = (struct api_recheck){field, message, proceed};
         api_read(c, api_propose_again);
     }
     arena_release(&arena);
@@ -261,7 +264,7 @@ void api_propose(struct api_call *c, uint32_t field, struct slice message,
     if (err == 0 && caller.user.size) {
         err = api_check_reserved(c->api, &caller, field, message);
     }
-    c->has_guard = false;
+    c->guard_bytes = 0;
     if (err) {
         api_call_fail(c, err);
     } else if (apply_quirks(c->api->config.apply)) {
@@ -291,6 +294,7 @@ void api_propose_as(struct api_call *c, const struct auth_caller *caller,
     }
     api_entry_keep(c->api, c->call, &c->entry, field, message.size,
                    c->proposal.data, &c->out);
+    c->entry.message.size -= c->entry.data ? c->guard_bytes : 0;
     c->proposal.out = &c->out;
     c->proposal.done = api_call_proposal_done;
     c->proceed = proceed;

@@ -40,16 +40,6 @@ static bool tolerated_is_open(uint32_t quirks, uint32_t rpc, int err)
     }
 }
 
-int api_tolerate(struct api *a, const struct grpc_call *call, int err)
-{
-    if (err && tolerated_is_open(apply_quirks(a->config.apply),
-                                 api_rpc_index(call), err)) {
-        api_note_tolerated(a, call, err);
-        return 0;
-    }
-    return err;
-}
-
 static void tolerated_copy(char *to, size_t size, struct slice text)
 {
     snprintf(to, size, "%.*s", (int)text.size,
@@ -63,7 +53,7 @@ static const char *tolerated_reason(int err)
                                  : "invalid token";
 }
 
-void api_note_tolerated(struct api *a, const struct grpc_call *call, int err)
+static void tolerated_note(struct api *a, const struct grpc_call *call, int err)
 {
     struct api_tolerated_calls *all = &a->calls->tolerated;
     struct api_identity who = api_identity_of(call);
@@ -91,6 +81,16 @@ void api_note_tolerated(struct api *a, const struct grpc_call *call, int err)
              "is finalized",
              LOG_STR("call", now.rpc), LOG_STR("reason", now.reason),
              LOG_STR("user", now.user), LOG_STR("address", now.address));
+}
+
+int api_tolerate(struct api *a, const struct grpc_call *call, int err)
+{
+    if (err && tolerated_is_open(apply_quirks(a->config.apply),
+                                 api_rpc_index(call), err)) {
+        tolerated_note(a, call, err);
+        return 0;
+    }
+    return err;
 }
 
 const struct api_tolerated_calls *api_tolerated_calls(const struct api *a)

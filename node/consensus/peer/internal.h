@@ -315,7 +315,7 @@ void peers_put_history(const struct peers *peers, struct buf *out);
 enum peer_history peers_compare_history(const struct peers *peers,
                                         uint64_t from, const struct http1 *http,
                                         bool is_accepted);
-/* Appends PEER_FOLLOWS_FIELD, if there is one. */
+/* Appends PEER_FOLLOWS_FIELD. */
 void peers_put_followed(const struct peers *peers, struct buf *out);
 /* Passes the versions in the head of a request or response to `met`. */
 void peers_note_versions(const struct peers *peers, uint64_t from,

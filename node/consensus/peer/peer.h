@@ -32,7 +32,8 @@ struct peer_request;
  * history, which only cofre sends. */
 #define PEER_FROM_FIELD "X-Server-From"
 #define PEER_HISTORY_FIELD "X-Cofre-History"
-/* The etcd release whose rules a cofre node follows, if it knows one. */
+/* The etcd release whose rules a cofre node follows; empty: it knows none.
+ * etcd, and cofre up to 0.5, do not send this field. */
 #define PEER_FOLLOWS_FIELD "X-Cofre-Follows"
 /* This path is served whatever history the sender has. */
 #define PEER_HOST_PATH "/cofre/host"
@@ -78,9 +79,10 @@ struct peer_callbacks {
     enum peer_history (*compare_history)(void *ctx, uint64_t from,
                                          const char *text, bool is_accepted);
     /* Member `from` is about to send Raft messages, and has named these
-     * versions. May be NULL, as may `followed`, the own PEER_FOLLOWS_FIELD. */
+     * versions; `followed` is NULL without PEER_FOLLOWS_FIELD. May be NULL. */
     void (*met)(void *ctx, uint64_t from, struct version server,
-                struct version followed);
+                const struct version *followed);
+    /* The own PEER_FOLLOWS_FIELD. NULL: it is not sent. */
     struct version (*followed)(void *ctx);
     /* Bodies of GET /members and GET /version. */
     void (*members_json)(void *ctx, struct buf *out);

@@ -481,12 +481,9 @@ enum peer_history peers_compare_history(const struct peers *peers,
 void peers_put_followed(const struct peers *peers, struct buf *out)
 {
     const struct peer_callbacks *callbacks = &peers->config.callbacks;
-    struct version followed = callbacks->followed
-                                  ? callbacks->followed(callbacks->ctx)
-                                  : (struct version){0};
-    if (version_is_known(followed)) {
+    if (callbacks->followed) {
         buf_printf(out, PEER_FOLLOWS_FIELD ": %s\r\n",
-                   version_format(followed).text);
+                   version_format(callbacks->followed(callbacks->ctx)).text);
     }
 }
 
@@ -494,10 +491,13 @@ void peers_note_versions(const struct peers *peers, uint64_t from,
                          const struct http1 *http)
 {
     const struct peer_callbacks *callbacks = &peers->config.callbacks;
+    struct version followed =
+        version_parse(http1_field(http, PEER_FOLLOWS_FIELD));
     if (callbacks->met) {
         callbacks->met(callbacks->ctx, from,
                        version_parse(http1_field(http, "X-Server-Version")),
-                       version_parse(http1_field(http, PEER_FOLLOWS_FIELD)));
+                       http1_has_field(http, PEER_FOLLOWS_FIELD) ? &followed
+                                                                 : NULL);
     }
 }
 

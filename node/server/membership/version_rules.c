@@ -59,25 +59,26 @@ static bool version_rules_is_model(const struct version_report *r)
             version_is_inherited(r->cluster));
 }
 
-/* A member follows the oldest etcd member. Without one, the cofre nodes keep
- * following the last one, and converge on the newest that any of them has seen.
- * A member that does not respond may be an older etcd, so the release rises
- * only when all have responded. */
+/* A member follows the newest release among its peers, which is the strictest.
+ * Without such peers, the cofre nodes keep following the last one, and converge
+ * on the newest that any of them knows. A member that does not respond may be
+ * stricter, so the release falls only when all have responded. */
 struct version versions_choose_followed(struct version_reports reports,
                                         struct version followed)
 {
-    struct version oldest = {0}, newest = followed;
+    struct version seen = {0}, heard = followed;
     for (uint32_t i = 0; i < reports.count; i++) {
         const struct version_report *r = &reports.list[i];
-        if (version_rules_is_model(r) &&
-            (!version_is_known(oldest) || version_is_less(r->server, oldest))) {
-            oldest = r->server;
+        if (version_rules_is_model(r) && version_is_less(seen, r->server)) {
+            seen = r->server;
         }
-        newest = version_is_less(newest, r->followed) ? r->followed : newest;
+        heard = version_is_less(heard, r->followed) ? r->followed : heard;
     }
-    struct version found = version_is_known(oldest) ? oldest : newest;
-    return !version_is_known(followed) || version_is_less(found, followed) ||
-                   version_rules_are_complete(reports)
-               ? found
-               : followed;
+    if (version_is_less(followed, seen)) {
+        return seen;
+    }
+    if (version_is_known(followed) && !version_rules_are_complete(reports)) {
+        return followed;
+    }
+    return version_is_known(seen) ? seen : heard;
 }

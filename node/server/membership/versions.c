@@ -86,12 +86,16 @@ static void versions_follow(struct node *n, struct version_reports reports)
 }
 
 void node_versions_met(void *node, uint64_t from, struct version server,
-                       struct version followed)
+                       const struct version *followed)
 {
     struct node *n = node;
     /* The second report stands for all other members. */
     const struct version_report reports[] = {
-        {.server = server, .followed = followed}, {0}};
+        {.server = server,
+         .cluster = version_parse(n->cluster_version),
+         .can_follow = followed != NULL,
+         .followed = followed ? *followed : (struct version){0}},
+        {0}};
     if (members_find(node_known_members(n), from)) {
         versions_follow(n, (struct version_reports){reports, 2});
     }

@@ -57,7 +57,7 @@ bool node_versions_since(const struct node *n, uint64_t refresh,
 /* The callbacks of `peer`. They make the release known before a member's first
  * entry arrives, whereas a round may have failed just before it connected. */
 void node_versions_met(void *node, uint64_t from, struct version server,
-                       struct version followed);
+                       const struct version *followed);
 struct version node_versions_followed(void *node);
 /* For events that may change the versions: an election or a new member. */
 void node_versions_changed(struct node *n);

@@ -154,8 +154,9 @@ enum apply_quirk {
     /* During an alarm, no entry needs permissions. */
     QUIRK_ALARM_ENDS_CHECKS = 1 << 8,
     /* Members other than the proposer drop the ranges of the outermost Txn, so
-     * neither their permissions nor their revisions reject it. */
-    QUIRK_TXN_RANGES_UNCHECKED = 1 << 9,
+     * neither their permissions nor their revisions reject it there. cofre
+     * applies such a Txn as the proposer does, which has told the client. */
+    QUIRK_TXN_RANGES_DROPPED = 1 << 9,
     /* An explicitly empty range_end selects all following keys, and a field
      * with the wrong wire type crashes the member. etcd encodes each request
      * again, so its own entries contain neither. */

@@ -99,11 +99,9 @@ static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
     struct proto_put put;
     switch (op->request_case) {
     case PB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return quirks & QUIRK_TXN_RANGES_UNCHECKED
-                   ? 0
-                   : auth_check_keys(a->auth, who, AUTH_READ,
-                                     proto_slice(op->request_range->key),
-                                     proto_slice(op->request_range->range_end));
+        return auth_check_keys(a->auth, who, AUTH_READ,
+                               proto_slice(op->request_range->key),
+                               proto_slice(op->request_range->range_end));
     case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
         apply_put_of(op->request_put, &put);
         put.lease = quirks & QUIRK_TXN_LEASE_UNCHECKED ? 0 : put.lease;
@@ -114,8 +112,7 @@ static int apply_rights_check_op(struct apply *a, const struct auth_caller *who,
     case PB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return quirks & QUIRK_NESTED_UNCHECKED
                    ? 0
-                   : check_txn(a, who, op->request_txn,
-                               quirks & ~(uint32_t)QUIRK_TXN_RANGES_UNCHECKED);
+                   : check_txn(a, who, op->request_txn, quirks);
     default:
         return 0;
     }

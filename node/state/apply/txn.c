@@ -125,8 +125,6 @@ static int apply_txn_compare(struct txn_run *run, const Pb__TxnRequest *txn)
 /* ---- phase 2: checks ---- */
 static int apply_txn_check(struct txn_run *run, const Pb__TxnRequest *txn)
 {
-    bool checks_ranges =
-        run->at > 0 || !(run->a->quirks & QUIRK_TXN_RANGES_UNCHECKED);
     struct branch b = branch_of(txn, run->path[run->at++]);
     int err = 0;
     for (size_t i = 0; i < b.count && err == 0; i++) {
@@ -136,7 +134,7 @@ static int apply_txn_check(struct txn_run *run, const Pb__TxnRequest *txn)
         switch (op->request_case) {
         case PB__REQUEST_OP__REQUEST_REQUEST_RANGE:
             apply_range_of(op->request_range, &range);
-            err = checks_ranges ? apply_check_range(run->a, &range) : 0;
+            err = apply_check_range(run->a, &range);
             break;
         case PB__REQUEST_OP__REQUEST_REQUEST_PUT:
             apply_put_of(op->request_put, &put);

@@ -42,14 +42,14 @@ nested() { # OPERATION KEY: a Txn in a Txn
 }
 
 # An etcd member 1 and a cofre node 2, with users, and a key that only root may access.
-start_pair() { # VERSION
+start_pair() { # VERSION [FLAG...]
     use_etcd "$1"
     PROGRAM=$OLD start_cluster 2 --bcrypt-cost 4
     wait_for 15 has_version 2 "${1%.*}.0"
     is_served 1 - lease/grant '{"ID":1,"TTL":3600}'
     ctl put secret canary --lease 1
     add_people
-    restart_as "$COFRE" 2
+    restart_as "$COFRE" 2 "${@:2}"
     is "$1" "$(version_field 2 follows)"
     export ETCDCTL_USER=root:r00t-canary
 }
@@ -71,7 +71,7 @@ start_pair() { # VERSION
     is_served 2 - lease/keepalive '{"ID":1}'
     is_served 2 - lease/timetolive '{"ID":1}'
     is_served 2 ann lease/leases '{}'
-    is_served 2 ann kv/txn "{\"success\":[{\"request_put\":{$(key app/a),\"lease\":1}}]}"
+    is_rejected "permission denied" 2 ann kv/txn "{\"success\":[{\"request_put\":{$(key app/a),\"lease\":1}}]}"
     is_served 2 ann kv/compaction '{"revision":2}'
     is_rejected "user name is empty" 2 - kv/compaction '{"revision":3}'
     is_rejected "user name is empty" 2 - lease/revoke '{"ID":1}'
@@ -81,7 +81,7 @@ start_pair() { # VERSION
 
     run -7 ctl migrate finalize --dry-run
     has "$output" "Cluster/MemberList from 127.0.0.1 (no login), on m1"
-    has "$output" "KV/Txn from user ann at 127.0.0.1 (no permission), on m2"
+    has "$output" "KV/Compact from user ann at 127.0.0.1 (no permission), on m2"
     has_version 1 3.5.0
 
     ctl migrate finalize
@@ -95,7 +95,8 @@ start_pair() { # VERSION
 # bats test_tags=access
 @test "what exceeds a user's permissions is rejected by cofre, and applied if etcd accepts it" {
     local member
-    start_pair 3.5.9
+    start_pair 3.5.9 --audit-log audit.log
+    wait_for 30 make_leader 1
     is_rejected "permission denied" 2 ann kv/txn "$(nested request_range secret)"
     is_rejected "user name is empty" 2 - kv/txn "$(nested request_put by-cofre)"
     is_served 1 ann kv/txn "$(nested request_put by-etcd)"
@@ -103,6 +104,8 @@ start_pair() { # VERSION
     # An alarm ends this etcd's permission checks.
     is_served 1 root maintenance/alarm '{"action":"ACTIVATE","alarm":"NOSPACE","memberID":1}'
     is_rejected "permission denied" 2 ann kv/deleterange "{$(key secret)}"
+    wait_for 15 grep -q '"op":"delete","key":"secret"' audit.log
+    is_rejected "space exceeded" 2 ann kv/txn "$(nested request_put app/a)"
     is_rejected "permission denied" 2 ann lease/revoke '{"ID":1}'
     is_rejected "permission denied" 2 ann auth/user/grant '{"user":"ann","role":"root"}'
     is_rejected "permission denied" 2 ann auth/user/get '{"name":"root"}'
@@ -158,6 +161,46 @@ start_pair() { # VERSION
     node_signal 2 CONT
     wait_for 30 has_lines 1 by-etcd ctl_on 3 get by-etcd
     wait_for 15 has_same_hash 3 1
+}
+
+@test "a new node rejects a transaction in etcd's log that etcd has rejected" {
+    use_etcd 3.6.5
+    PROGRAM=$OLD start_cluster 1
+    ctl put a 1
+    is_rejected future 1 - kv/txn "{\"success\":[{\"request_put\":{$(key b)}},{\"request_range\":{$(key a),\"revision\":99}}]}"
+    ctl put c 3
+    member_add 2 --learner
+    learns_and_votes 2
+    is "a c" "$(ctl_on 2 get "" --prefix --keys-only | xargs)"
+    wait_for 15 has_same_hash 2 1
+}
+
+@test "a member with the rules of 3.7 makes the others adopt them, even while one is down" {
+    [ -n "${ETCD:-}" ] || skip "no etcd 3.7 here"
+    use_etcd 3.6.5
+    PROGRAM=$OLD start_cluster 3
+    wait_for 15 has_version 1 3.6.0
+    restart_as "$COFRE" 1
+    is 3.6.5 "$(version_field 1 follows)"
+    node_stop 2
+    node_stop 3
+    start_as "$ETCD" 2
+    is 3.7.4 "$(version_field 1 follows)"
+}
+
+@test "the backup job makes a full backup when the migration is finalized" {
+    use_etcd 3.6.5
+    PROGRAM=$OLD start_cluster 1
+    wait_for 15 has_version 1 3.6.0
+    restart_as "$COFRE" 1
+    ctl put a 1
+    mkdir backups
+    background job "$COFRECTL" --endpoints "$(endpoints)" backup save --every 1h --follow backups
+    wait_for 30 has_lines 1 '\.sha256$' ls backups
+    ctl migrate finalize
+    wait_for 30 has_lines 2 '\.sha256$' ls backups
+    "$COFRECTL" backup fetch backups latest.db
+    has "$("$COFRECTL" snapshot status latest.db -w json)" '"version":"3.7.0"'
 }
 
 returns_after_using_features() { # VERSION

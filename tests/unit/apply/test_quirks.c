@@ -136,11 +136,6 @@ static int put_and_future_get(struct fixture *f)
     return run_txn(f, DO(put("a", "1"), get("a", "", 100)));
 }
 
-static int put_and_nested_future_get(struct fixture *f)
-{
-    return run_txn(f, DO(put("a", "1"), inside(get("a", "", 100))));
-}
-
 static int foreign_put(struct fixture *f)
 {
     return run_txn(f, DO(put("x", "2")));
@@ -174,9 +169,8 @@ static const struct {
     {nested_put_without_space, {"3.5.32", "3.6.13"}, {"3.5.33", "3.6.14"}},
     {foreign_delete_during_alarm, {"3.5.35"}, {"3.5.36", "3.6.0", "3.5.0/"}},
     {own_grant_during_alarm, {"3.5.35"}, {"3.5.36", "3.6.0"}},
-    {put_and_foreign_get, {"3.5.37", "3.6.18"}, {"3.7.4"}},
-    {put_and_future_get, {"3.5.37", "3.6.18", "3.5.0/"}, {"3.7.4"}},
-    {put_and_nested_future_get, {NULL}, {"3.5.9", "3.6.18"}},
+    {put_and_foreign_get, {NULL}, {"3.5.9", "3.6.18", "3.5.0/"}},
+    {put_and_future_get, {NULL}, {"3.5.9", "3.6.18", "3.5.0/"}},
     {foreign_put, {NULL}, {"3.5.9", "3.6.0"}},
     {grant_of_empty_range, {"3.5.7"}, {"3.5.8", "3.6.0"}},
     {revoke_with_old_token, {"3.5.10", "3.6.0", "3.7.4"}, {"3.5.9"}},

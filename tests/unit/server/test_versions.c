@@ -87,19 +87,19 @@ static void version_3_4_becomes_3_5(void **state)
     decides(TWO(own, etcd("3.4.23", "3.4.0")), "3.4.0", "3.4.23", "");
 }
 
-static void a_member_follows_the_oldest_etcd(void **state)
+static void a_member_follows_the_newest_release(void **state)
 {
     struct version_report old = etcd("3.5.9", "3.5.0");
     struct version_report new = etcd("3.5.37", "3.5.0");
-    follows(TWO(new, old), NULL, "3.5.9");
-    follows(TWO(silent, new), NULL, "3.5.37");
-    follows(TWO(silent, old), "3.5.37", "3.5.9");
-    follows(TWO(silent, new), "3.5.9", "3.5.9");
-    follows(TWO(follower_of("3.5.9"), new), "3.5.9", "3.5.37");
+    follows(TWO(new, old), NULL, "3.5.37");
+    follows(TWO(silent, old), NULL, "3.5.9");
+    follows(TWO(silent, new), "3.5.9", "3.5.37");
+    follows(TWO(silent, old), "3.5.37", "3.5.37");
     follows(TWO(follower_of("3.5.37"), old), "3.5.37", "3.5.9");
+    follows(TWO(follower_of("3.5.37"), silent), "3.5.9", "3.5.9");
     /* etcd 3.7, or an older cofre. */
-    follows(TWO(follower_of("3.5.9"), etcd("3.7.4", "3.5.0")), "3.5.9",
-            "3.7.4");
+    follows(TWO(old, etcd("3.7.4", "3.5.0")), "3.5.9", "3.7.4");
+    follows(TWO(silent, etcd("3.7.4", "3.5.0")), "3.5.9", "3.7.4");
 }
 
 static void without_etcd_the_members_agree_on_one_release(void **state)
@@ -119,7 +119,7 @@ int main(void)
         cmocka_unit_test(a_new_cluster_gets_the_lowest_version),
         cmocka_unit_test(an_inherited_version_stays),
         cmocka_unit_test(version_3_4_becomes_3_5),
-        cmocka_unit_test(a_member_follows_the_oldest_etcd),
+        cmocka_unit_test(a_member_follows_the_newest_release),
         cmocka_unit_test(without_etcd_the_members_agree_on_one_release),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,6 +19,17 @@ static const char *finalize_duration(struct arena *a, uint64_t seconds)
     return copy;
 }
 
+static const char *finalize_caller(struct arena *a, const Pbmig__Call *c)
+{
+    const char *address = c->address.len
+                              ? arena_printf(a, "%.*s", (int)c->address.len,
+                                             (const char *)c->address.data)
+                              : "a Unix socket";
+    return c->user.len ? arena_printf(a, "user %.*s at %s", (int)c->user.len,
+                                      (const char *)c->user.data, address)
+                       : address;
+}
+
 static void finalize_note(struct arena *a, const char *member,
                           const Pbmig__FinalizeResponse *r,
                           struct finalize_preview *p)
@@ -31,15 +42,9 @@ static void finalize_note(struct arena *a, const char *member,
     p->cluster = version_parse(r->cluster_version);
     for (size_t i = 0; i < r->n_calls; i++) {
         const Pbmig__Call *c = r->calls[i];
-        migrate_add(&p->calls, "%s from %s%.*s%s%.*s (%s), on %s, %s ago",
-                    c->rpc, c->user.len ? "user " : "", (int)c->user.len,
-                    c->user.len ? (const char *)c->user.data : "",
-                    !c->address.len ? c->user.len ? "" : "a Unix socket"
-                    : c->user.len   ? " at "
-                                    : "",
-                    (int)c->address.len,
-                    c->address.len ? (const char *)c->address.data : "",
-                    c->reason, member, finalize_duration(a, c->age_s));
+        migrate_add(&p->calls, "%s from %s (%s), on %s, %s ago", c->rpc,
+                    finalize_caller(a, c), c->reason, member,
+                    finalize_duration(a, c->age_s));
     }
     if (r->has_more_calls) {
         migrate_add(&p->gaps, "%s has seen more callers than it can list",
