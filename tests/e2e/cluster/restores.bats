@@ -43,6 +43,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     local i
     cluster_init 3
     cluster_start
+    await_history_id
     ctl put common 1
     ctl_on 1 snapshot save "$DIR/older.db"
     ctl_on 1 put paid 1
@@ -62,6 +63,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     local i bump=(--bump-revision 1000 --mark-compacted)
     cluster_init 3
     cluster_start
+    await_history_id
     ctl put common 1
     ctl_on 1 snapshot save "$DIR/backup.db"
     ctl_on 1 put paid 1
@@ -81,6 +83,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     local i
     cluster_init 3
     cluster_start
+    await_history_id
     ctl put common 1
     ctl_on 1 snapshot save "$DIR/backup.db"
     ctl_on 1 role add newer
@@ -99,6 +102,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     local i
     cluster_init 3
     cluster_start
+    await_history_id
     ctl put secret 1
     ctl user add root:secret
     ctl user grant-role root root
