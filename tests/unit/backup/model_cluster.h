@@ -271,7 +271,7 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
 
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
 {
-    *ret_version = source_users_version(model.store.users, false, 0);
+    *ret_version = source_users_version(model.store.users, false, 0, false);
     return cluster_answer(why);
 }
 
