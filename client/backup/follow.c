@@ -386,6 +386,12 @@ static int follow_catch_up(struct follow *f, struct buf *why)
     if (!err && users != f->users) {
         f->backup_reason = "users, roles or limits have changed";
     }
+    /* An earlier backup would restore the access rules of the older etcd. */
+    bool was_inherited = f->is_inherited;
+    err = err ? err : source_is_inherited(f->source, &f->is_inherited, why);
+    if (!err && was_inherited && !f->is_inherited) {
+        f->backup_reason = "the migration from etcd has been finalized";
+    }
     return err;
 }
 

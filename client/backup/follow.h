@@ -36,6 +36,7 @@ struct follow {
     uint32_t mark;
     struct lineage lineage; /* the cluster's at the last query; zeroed: none */
     uint64_t users;         /* their version in the newest backup */
+    bool is_inherited;      /* the last result of source_is_inherited() */
     /* The times of the changes as far as they are known without the server:
      * they were made before they arrived, and after writer.until. etcd does
      * not record times. */

@@ -248,9 +248,9 @@ static bool save_has_lagged(const struct save *s,
                             struct buf *why)
 {
     /* A new store has the first revision of its users without a row for it. */
-    uint64_t users = source_users_version(
-        MAX(status->auth_revision, 1), status->is_auth_enabled,
-        status->limits_revision, status->is_inherited);
+    uint64_t users =
+        source_users_version(MAX(status->auth_revision, 1),
+                             status->is_auth_enabled, status->limits_revision);
     if (status->store_revision < s->before.revision && s->before.revision > 1) {
         buf_printf(why,
                    "the snapshot is at revision %" PRId64

@@ -142,23 +142,6 @@ static int source_count_limits(struct source *s, uint64_t *ret_revision)
     return code == COFRE_UNIMPLEMENTED ? COFRE_OK : code;
 }
 
-/* etcd 3.5 reports no storage version. */
-static int source_is_inherited(struct source *s, bool *ret_is_inherited)
-{
-    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
-    struct cofre_reply *reply = NULL;
-    int code = cofre_call(s->c, RPC_PATH(Maintenance, Status), &request.base,
-                          &pb__status_response__descriptor, &reply);
-    if (code == COFRE_OK) {
-        const Pb__StatusResponse *m = (const void *)cofre_reply_message(reply);
-        *ret_is_inherited =
-            version_is_less(version_parse(m->storageversion),
-                            version_parse(ETCD_STORAGE_VERSION));
-    }
-    cofre_reply_free(reply);
-    return code;
-}
-
 /* AuthStatus is an entry of the log. It is repeated only after other entries,
  * so that an idle cluster does not write to its disks. Without a watch that
  * outlasts both, an equal index may be another cluster's. */
@@ -176,11 +159,9 @@ int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
             const Pb__AuthStatusResponse *m =
                 (const void *)cofre_reply_message(reply);
             uint64_t limits_revision = 0;
-            bool is_inherited = false;
             code = source_count_limits(s, &limits_revision);
-            code = code ? code : source_is_inherited(s, &is_inherited);
-            s->users_version = source_users_version(
-                m->authrevision, m->enabled, limits_revision, is_inherited);
+            s->users_version = source_users_version(m->authrevision, m->enabled,
+                                                    limits_revision);
             s->users_index = code == COFRE_OK ? status.raft_index + 1 : 0;
         } else if (code == COFRE_UNIMPLEMENTED) {
             s->users_version = 0;
@@ -189,6 +170,22 @@ int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
         cofre_reply_free(reply);
     }
     *ret_version = s->users_version;
+    return source_result(s->c, code, why);
+}
+
+int source_is_inherited(struct source *s, bool *ret_is_inherited,
+                        struct buf *why)
+{
+    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
+    struct cofre_reply *reply = NULL;
+    int code = cofre_call(s->c, RPC_PATH(Maintenance, Status), &request.base,
+                          &pb__status_response__descriptor, &reply);
+    if (code == COFRE_OK) {
+        const Pb__StatusResponse *m = (const void *)cofre_reply_message(reply);
+        *ret_is_inherited =
+            version_is_inherited(version_parse(m->storageversion));
+    }
+    cofre_reply_free(reply);
     return source_result(s->c, code, why);
 }
 

@@ -30,20 +30,20 @@ struct source_state {
     struct lineage lineage;
 };
 int source_query(struct source *s, struct source_state *ret, struct buf *why);
-/* A number that increases with each change of users, roles and limits, when
- * authentication is enabled or disabled, and when a migration is finalized. 0:
- * etcd 3.4, which has none. */
+/* A number that increases with each change of users, roles and limits, and when
+ * authentication is enabled or disabled. 0: etcd 3.4, which has none. */
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why);
 /* Computes the version that source_users() returns. Enabling authentication
  * does not raise the auth revision, and disabling it does. */
 static inline uint64_t source_users_version(uint64_t auth_revision,
                                             bool is_auth_enabled,
-                                            uint64_t limits_revision,
-                                            bool is_inherited)
+                                            uint64_t limits_revision)
 {
-    return 2 * (auth_revision + limits_revision) + is_auth_enabled -
-           is_inherited;
+    return 2 * (auth_revision + limits_revision) + is_auth_enabled;
 }
+/* Whether the cluster comes from an older etcd, and is not finalized yet. */
+int source_is_inherited(struct source *s, bool *ret_is_inherited,
+                        struct buf *why);
 /* The times of the revisions after `after`; none for etcd. The first span
  * begins at 0 if the member does not know them. The caller releases *ret after
  * success. */

@@ -58,9 +58,8 @@ struct restore_status {
     uint64_t auth_revision; /* 0: users and roles were never changed */
     bool is_auth_enabled;
     uint64_t limits_revision;
-    bool is_inherited; /* see version_is_inherited() */
-    uint64_t bytes;    /* size without the SHA-256 at the end */
-    char version[32];  /* etcd's version of the store's format; "" before 3.6 */
+    uint64_t bytes;   /* size without the SHA-256 at the end */
+    char version[32]; /* etcd's version of the store's format; "" before 3.6 */
 };
 /* Reads the whole snapshot, and so verifies its structure. `scratch` is a
  * directory for a temporary store, which is only needed if the snapshot has an

@@ -14,7 +14,6 @@
 #include "base/crc32c.h"
 #include "base/endian.h"
 #include "base/err.h"
-#include "base/version.h"
 #include "internal.h"
 #include "mvcc/mvcc.h"
 #include "proto/proto.h"
@@ -67,16 +66,12 @@ int restore_count_record(struct restore_count *c, struct slice rev,
     return 0;
 }
 
-/* Notes a row of the bucket `auth`, `cluster` or `meta`. */
+/* Notes a row of the bucket `auth` or `meta`. */
 static void restore_status_note_row(struct slice k, struct slice v,
                                     struct restore_status *st)
 {
     if (slice_eq_str(k, "storageVersion") && v.size < sizeof st->version) {
         memcpy(st->version, v.data, v.size);
-    } else if (slice_eq_str(k, "clusterVersion")) {
-        char text[sizeof st->version];
-        snprintf(text, sizeof text, "%.*s", (int)v.size, (const char *)v.data);
-        st->is_inherited = version_is_inherited(version_parse(text));
     } else if (slice_eq_str(k, "authEnabled")) {
         st->is_auth_enabled = v.size == 1 && v.data[0] == 1;
     } else if (slice_eq_str(k, "authRevision") && v.size == sizeof(uint64_t)) {
@@ -91,8 +86,7 @@ static int read_bucket(struct snapshot_reader *r, const char *name,
                        struct restore_count *c, struct restore_status *st)
 {
     bool keys = strcmp(name, "key") == 0;
-    bool has_rows = strcmp(name, "meta") == 0 || strcmp(name, "auth") == 0 ||
-                    strcmp(name, "cluster") == 0;
+    bool has_rows = strcmp(name, "meta") == 0 || strcmp(name, "auth") == 0;
     struct slice k, v;
     int err = snapshot_reader_bucket(r, name);
     st->hash = crc32c(st->hash, name, strlen(name));

@@ -6,7 +6,9 @@
  */
 #include "internal.h"
 
-enum { NEVER = UINT16_MAX };
+/* All releases of 3.5 and 3.6 have these. They concern only what is proposed,
+ * and an older etcd may be a member even if a newer one is followed. */
+enum { LASTING_QUIRKS = QUIRK_TXN_RANGES_DROPPED | QUIRK_OLD_DECODER };
 
 /* The first patch release of each series that behaves like 3.7. */
 static const struct {
@@ -22,8 +24,6 @@ static const struct {
     {QUIRK_TXN_PREV_KV_UNCHECKED, 30, 11},
     {QUIRK_NESTED_WITHOUT_COST, 33, 14},
     {QUIRK_ALARM_ENDS_CHECKS, 36, 0},
-    {QUIRK_TXN_RANGES_DROPPED, NEVER, NEVER},
-    {QUIRK_OLD_DECODER, NEVER, NEVER},
 };
 
 uint32_t apply_quirks_of(struct version etcd)
@@ -45,7 +45,7 @@ uint32_t apply_quirks_of(struct version etcd)
 static uint32_t quirks_of_unknown(struct version series)
 {
     struct version newest = {series.major, series.minor < 5 ? 5 : series.minor,
-                             NEVER - 1};
+                             UINT32_MAX};
     return apply_quirks_of(newest) |
            (apply_quirks_of(series) & (QUIRK_OPEN_CALLS | QUIRK_OPEN_STATUS));
 }
@@ -53,9 +53,9 @@ static uint32_t quirks_of_unknown(struct version series)
 void apply_follow_etcd(struct apply *a, struct version cluster,
                        struct version etcd)
 {
-    a->quirks = !version_is_inherited(cluster) ? 0
-                : version_is_known(etcd)       ? apply_quirks_of(etcd)
-                                               : quirks_of_unknown(cluster);
+    uint32_t own = version_is_known(etcd) ? apply_quirks_of(etcd)
+                                          : quirks_of_unknown(cluster);
+    a->quirks = version_is_inherited(cluster) ? own | LASTING_QUIRKS : 0;
     auth_accept_any_range(a->auth, a->quirks & QUIRK_ANY_PERMISSION_RANGE);
 }
 

@@ -41,6 +41,10 @@ nested() { # OPERATION KEY: a Txn in a Txn
     echo "{\"success\":[{\"request_txn\":{\"success\":[{\"$1\":{$(key "$2")}}]}}]}"
 }
 
+put_and_get() { # KEY REVISION: a Txn that also reads the key b at that revision
+    echo "{\"success\":[{\"request_put\":{$(key "$1")}},{\"request_range\":{$(key b),\"revision\":$2}}]}"
+}
+
 # An etcd member 1 and a cofre node 2, with users, and a key that only root may access.
 start_pair() { # VERSION [FLAG...]
     use_etcd "$1"
@@ -133,7 +137,6 @@ start_pair() { # VERSION [FLAG...]
     grpc DeleteRange '\x0a\x01a\x12\x00'
     grpc Put '\x0a\x01d\x10\x01'
 
-    put_and_get() { echo "{\"success\":[{\"request_put\":{$(key "$1")}},{\"request_range\":{$(key b),\"revision\":$2}}]}"; }
     is_rejected compacted 2 - kv/txn "$(put_and_get compacted 2)"
     is_rejected future 2 - kv/txn "$(put_and_get future 99)"
     is '[null,"Mg=="]' "$(post 2 - kv/txn "$(put_and_get valid 3)" | jq -c '[.responses[].response_range.kvs[0].value]')"
@@ -167,7 +170,7 @@ start_pair() { # VERSION [FLAG...]
     use_etcd 3.6.5
     PROGRAM=$OLD start_cluster 1
     ctl put a 1
-    is_rejected future 1 - kv/txn "{\"success\":[{\"request_put\":{$(key b)}},{\"request_range\":{$(key a),\"revision\":99}}]}"
+    is_rejected future 1 - kv/txn "$(put_and_get b 99)"
     ctl put c 3
     member_add 2 --learner
     learns_and_votes 2
@@ -186,6 +189,11 @@ start_pair() { # VERSION [FLAG...]
     node_stop 3
     start_as "$ETCD" 2
     is 3.7.4 "$(version_field 1 follows)"
+
+    # The entries of cofre must still suit the older etcd.
+    start_as "$OLD" 3
+    is_rejected future 1 - kv/txn "$(put_and_get future 99)"
+    is "" "$(ctl_on 3 get future)"
 }
 
 @test "the backup job makes a full backup when the migration is finalized" {
@@ -197,6 +205,10 @@ start_pair() { # VERSION [FLAG...]
     mkdir backups
     background job "$COFRECTL" --endpoints "$(endpoints)" backup save --every 1h --follow backups
     wait_for 30 has_lines 1 '\.sha256$' ls backups
+    ctl put b 2
+    wait_for 30 eval 'ls backups | grep "^changes-.*-3-"'
+    ctl put c 3
+    wait_for 30 eval 'ls backups | grep "^changes-.*-4-"'
     ctl migrate finalize
     wait_for 30 has_lines 2 '\.sha256$' ls backups
     "$COFRECTL" backup fetch backups latest.db

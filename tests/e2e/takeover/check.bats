@@ -142,3 +142,24 @@ EOF
     has "$output" "the calls to m2 are unknown"
     wait_for 15 ctl_on 2 migrate finalize --dry-run
 }
+
+# bats test_tags=safety
+@test "the check finds etcd members that have diverged" {
+    PROGRAM=$OLD start_cluster 2
+    wait_for 15 has_version 2 3.5.0
+    ctl put a 1
+    ctl compaction 2
+    run -0 ctl migrate check
+    is "" "$(grep "could not be compared" <<<"$output")"
+
+    # The member that gets this Txn rejects it, and the other one applies it.
+    has "$(curl -s "$(node_url 1)/v3/kv/txn" \
+        -d '{"success":[{"request_put":{"key":"Yg=="}},{"request_range":{"key":"Yg==","revision":99}}]}')" future
+    run -7 ctl migrate check
+    has "$output" "have diverged: their revisions differ"
+    # The same through the other member evens out the revisions.
+    has "$(curl -s "$(node_url 2)/v3/kv/txn" \
+        -d '{"success":[{"request_put":{"key":"Yw=="}},{"request_range":{"key":"Yw==","revision":99}}]}')" future
+    run -7 ctl migrate check
+    has "$output" "have diverged: their hashes differ"
+}

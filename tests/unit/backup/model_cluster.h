@@ -271,8 +271,15 @@ int source_query(struct source *s, struct source_state *ret, struct buf *why)
 
 int source_users(struct source *s, uint64_t *ret_version, struct buf *why)
 {
-    *ret_version = source_users_version(model.store.users, false, 0, false);
+    *ret_version = source_users_version(model.store.users, false, 0);
     return cluster_answer(why);
+}
+
+int source_is_inherited(struct source *s, bool *ret_is_inherited,
+                        struct buf *why)
+{
+    *ret_is_inherited = false;
+    return 0;
 }
 
 int source_times(struct source *s, int64_t after, struct times *ret,

@@ -122,12 +122,11 @@ const struct cli_command cli_migrate = {
                 .name = "check",
                 .summary = "Checks whether it is safe to migrate from etcd",
                 .details =
-                    "Checks the cluster's versions, alarms, quotas and v2 "
-                    "data, "
-                    "and prints the next step.\nOn a member's host, run it as "
-                    "root to also check etcd's flags, configuration file,\n"
-                    "certificates and data directory. It changes nothing, and "
-                    "exits with 7 if it finds\na problem.",
+                    "Checks the members' versions, alarms, quotas, hashes and "
+                    "v2 data, and prints the\nnext step. On a member's host, "
+                    "run it as root to also check etcd's flags,\nconfiguration "
+                    "file, certificates and data directory. It changes "
+                    "nothing, and\nexits with 7 if it finds a problem.",
                 .parent = &cli_migrate,
                 .run = migrate_run_check,
             },

@@ -34,6 +34,14 @@ void migrate_need_root(struct cofre *c, int code);
 void migrate_run_check(struct cli *x, int argc, char **argv);
 void migrate_run_finalize(struct cli *x, int argc, char **argv);
 
+/* migrate_compare.c: checks that these members have the same data. */
+struct migrate_source {
+    const struct cli_member *member;
+    const char *endpoint;
+};
+void migrate_compare(struct cli *x, const struct migrate_source *sources,
+                     size_t count, struct migrate_report *report);
+
 /* migrate_host.c: checks the etcd processes on this host that are among these
  * members, and prints which those are. Returns the last one; NULL: none. */
 const struct cli_member *migrate_check_host(uint64_t cluster_id,

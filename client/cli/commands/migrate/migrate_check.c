@@ -280,6 +280,21 @@ static void check_quotas(struct cli *x, struct checked_cluster *all)
     }
 }
 
+/* A learner of etcd reports no hash. */
+static void check_data(struct cli *x, struct checked_cluster *all)
+{
+    struct migrate_source *sources =
+        arena_alloc(&x->flags.arena, (all->count + 1) * sizeof *sources);
+    size_t count = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        const struct checked_member *m = &all->members[i];
+        if (m->endpoint && (m->cofre || !m->is->is_learner)) {
+            sources[count++] = (struct migrate_source){m->is, m->endpoint};
+        }
+    }
+    migrate_compare(x, sources, count, &all->report);
+}
+
 /* ---- the output ---- */
 
 static void check_print_members(struct cli *x,
@@ -374,6 +389,7 @@ void migrate_run_check(struct cli *x, int argc, char **argv)
     check_versions(&all);
     check_single_member(&all);
     check_quotas(x, &all);
+    check_data(x, &all);
     check_print_members(x, &all);
     const struct cli_member *local =
         migrate_check_host(all.id, members, all.count, &all.report);
