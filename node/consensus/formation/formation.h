@@ -82,6 +82,16 @@ struct formation_report {
                           not reported */
     int64_t changed_s; /* Unix time of the last change; 0: not known */
     bool has_other_site; /* it runs with --standby-of */
+    /* cofre 0.6 and earlier report none of the following. */
+    char *token;          /* its --initial-cluster-token; NULL: not reported */
+    uint64_t store_bytes; /* what counts toward the quota */
+    bool has_log_end; /* it reports the rest, and takes part in recoveries */
+    uint64_t last_term, last_index; /* the last entry of its log */
+    bool lacks_store;
+    bool has_witness; /* its cluster has or needs one */
+    /* The member that it has agreed to recover from, possibly itself; 0: none.
+     */
+    uint64_t survivor;
 };
 
 /* The JSON of a report. */
@@ -174,5 +184,10 @@ enum formation_relation formation_compare(const struct formation_report *own,
 bool formation_has_left_behind(const struct lineage *l,
                                const struct members *ms, uint64_t history_id,
                                uint64_t member_id);
+/* Whether `theirs` has a voter that `own` has removed or replaced. A recovery
+ * on such a host does not end the cluster of `own`. Standbys do not count,
+ * because a recovery keeps all that its log lists. */
+bool formation_has_retired(const struct members *own,
+                           const struct members *theirs);
 
 #endif

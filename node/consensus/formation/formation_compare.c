@@ -13,13 +13,12 @@ bool formation_has_left_behind(const struct lineage *l,
             members_is_removed(ms, member_id));
 }
 
-/* Whether `theirs` has a member that `own` has removed or replaced. A recovery
- * on such a host does not end the cluster of `own`. */
-static bool formation_has_retired(const struct members *own,
-                                  const struct members *theirs)
+bool formation_has_retired(const struct members *own,
+                           const struct members *theirs)
 {
     for (uint32_t i = 0; i < theirs->count; i++) {
-        if (members_is_removed(own, theirs->list[i].id)) {
+        if (!theirs->list[i].is_standby &&
+            members_is_removed(own, theirs->list[i].id)) {
             return true;
         }
     }

@@ -42,6 +42,19 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
         buf_append_str(out, "}\n");
         return;
     }
+    if (r->token) {
+        buf_append_str(out, ",\"token\":");
+        text_json_string(out, slice_str(r->token));
+    }
+    if (r->has_log_end) {
+        buf_printf(out,
+                   ",\"last_term\":\"%" PRIx64 "\",\"last_index\":\"%" PRIx64
+                   "\",\"store_bytes\":\"%" PRIx64 "\",\"survivor\":\"%" PRIx64
+                   "\",\"store\":%s,\"witness\":%s",
+                   r->last_term, r->last_index, r->store_bytes, r->survivor,
+                   r->lacks_store ? "false" : "true",
+                   r->has_witness ? "true" : "false");
+    }
     char history[HISTORY_TEXT_SIZE];
     struct bytes *lineage = lineage_encode(&r->lineage);
     history_encode(&r->lineage.history, history);
@@ -142,6 +155,16 @@ static int formation_read_member(const json_t *root, const char *members,
     r->was_written = !json_is_false(json_object_get(root, "written"));
     r->has_other_site = json_is_true(json_object_get(root, "other_site"));
     r->changed_s = json_integer_value(json_object_get(root, "changed"));
+    const char *token = json_string_value(json_object_get(root, "token"));
+    r->token = token ? mem_strdup(token) : NULL;
+    r->has_log_end = json_object_get(root, "last_index") != NULL;
+    r->last_term = formation_read_number(json_object_get(root, "last_term"));
+    r->last_index = formation_read_number(json_object_get(root, "last_index"));
+    r->store_bytes =
+        formation_read_number(json_object_get(root, "store_bytes"));
+    r->survivor = formation_read_number(json_object_get(root, "survivor"));
+    r->lacks_store = json_is_false(json_object_get(root, "store"));
+    r->has_witness = json_is_true(json_object_get(root, "witness"));
     return err;
 }
 
@@ -170,6 +193,7 @@ int formation_report_decode(struct slice json, struct formation_report *ret)
 void formation_report_release(struct formation_report *r)
 {
     free(r->expects);
+    free(r->token);
     members_release(&r->members);
     *r = (struct formation_report){0};
 }
