@@ -80,12 +80,13 @@ USES_mvcc := kvdb snapshot
 USES_v2entry := proto
 USES_notes := net
 
-IN_consensus := lineage raft health replica formation lifecycle findings peer
+IN_consensus := lineage raft health replica formation lifecycle member findings peer
 USES_raft := lineage
 USES_health := proto raft
 USES_replica := proto raft health
 USES_formation := lineage replica
 USES_lifecycle := formation
+USES_member := lifecycle
 USES_findings := proto replica
 USES_peer := proto net http1 raft snapshot
 
@@ -113,7 +114,7 @@ USES_config := net logfile
 LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(filter-out $(SHARED_MODULES),$(IN_state))
 USES_server := $(LIBRARY_MODULES) $(IN_api) config
 # Subdirectories of the server module that are not modules themselves, bottom first. Each may use those before it.
-PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair departure neighbours survey start
+PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair neighbours survey lifecycle start
 
 # A feature reaches api and server only through features/feature.h.
 IN_features := $(ALL_FEATURES)
@@ -126,7 +127,7 @@ USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle datadir
 USES_backup := client grpc proto s3 lineage restore times
 PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
-USES_cli := $(USES_client) client backup apply auth authfile pflag pki replica lifecycle datadir restore srv times httpclient hookdef
+USES_cli := $(USES_client) client backup apply auth authfile pflag pki replica lifecycle member datadir restore srv times httpclient hookdef
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib

@@ -154,8 +154,8 @@ lint_symbols() {
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
     # These files of pure features connect them with the member. Memory accounts need a mutex.
-    grep -E '^node/[a-z]+/(admission|lineage|raft|health|replica|formation|lifecycle|h2|lease|watch|times|timeline|load|sharing|quota|limit|findings|webhooks|hookdef|apply|flush_rule)/' "$work/sources" |
-        grep -vE '^node/(features/[a-z]+/feature\.c$|api/)' >"$work/pure" || return 0
+    grep -E '^node/[a-z]+/(admission|lineage|raft|health|replica|formation|lifecycle|member|h2|lease|watch|times|timeline|load|sharing|quota|limit|findings|webhooks|hookdef|apply|flush_rule)/' "$work/sources" |
+        grep -vE '^node/(features/[a-z]+/feature\.c$|api/|server/)' >"$work/pure" || return 0
     banned='unistd|fcntl|poll|time|pthread|signal|dirent|netdb|uv|lmdb|sys/.*'
     banned="$banned|arpa/.*|netinet/.*|microhttpd"
     if xargs grep -HnE "^ *# *include *<($banned)\.h>" <"$work/pure" |

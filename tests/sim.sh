@@ -88,7 +88,7 @@ unpinned_bugs() { # BUILD
 
 bugs() {
     local build=$1 jobs=$2 bug hosts faults found=0 missed=0
-    for bug in $(unpinned_bugs "$build" | grep -v '^LIFE_'); do
+    for bug in $(unpinned_bugs "$build" | grep -vE '^(LIFE|MEMBER)_'); do
         if "$build/sim.bug" --bug "$bug" --from "${FIRST_SEEDS[$bug]:-1}" --runs $BUGS_RUNS --jobs "$jobs" \
             --storm $BUGS_STORM_MS --until-failure --no-shrinking >"$log" 2>&1; then
             echo "$bug: not found in $BUGS_RUNS seeds"

@@ -239,6 +239,10 @@ void api_raise_corrupt(struct api *a, uint64_t member);
  * (forward the request to the leader). */
 void api_promote(struct api *a, uint64_t member,
                  void (*done)(void *done_ctx, int err), void *done_ctx);
+/* Removes a member, with the errors of MemberRemove. `done` is called once,
+ * possibly before this returns. */
+void api_remove(struct api *a, uint64_t member,
+                void (*done)(void *done_ctx, int err), void *done_ctx);
 /* Removes a member and adds `learner`, which has the same URLs and no id yet.
  * If the member has been removed already, only adds the learner. `done` is
  * called once, possibly before this returns, with 0 and the learner's id, or

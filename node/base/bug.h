@@ -49,6 +49,11 @@
     X(LEASE_SHARES_KEY) /* leaves a key with two leases */                  \
     X(LEASE_KEYS_LOST) /* forgets in a restart which keys leases have */    \
     X(LEASE_KEEPS_KEY) /* keeps a moved key at its old lease */             \
+    /* The model in tests/member has to find those that begin with MEMBER_. */ \
+    X(MEMBER_PLEDGE_IGNORED) /* recovers without the others' agreement */   \
+    X(MEMBER_SILENCE_RELEASES) /* takes a silent survivor for lost */       \
+    X(MEMBER_STANDBY_IGNORED) /* prefers any voter's log to a standby's */  \
+    X(MEMBER_STANDBY_DROPPED) /* a standby gives up its copy in a recovery */ \
     /* The simulator of tests/life has to find those that begin with LIFE_. */ \
     X(LIFE_HISTORY_IGNORED) /* exchanges messages with another history */   \
     X(LIFE_CONTRADICTION_IGNORED) /* follows a contradicting leader */      \

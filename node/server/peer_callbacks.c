@@ -1,8 +1,8 @@
 /* The callbacks of `peer`: messages, snapshots and connection events. */
 #include "base/log.h"
 #include "internal.h"
-#include "server/departure/departure.h"
 #include "server/history/history.h"
+#include "server/lifecycle/executor.h"
 #include "server/listeners/certificates.h"
 #include "server/membership/membership.h"
 #include "server/membership/versions.h"

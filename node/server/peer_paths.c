@@ -6,9 +6,10 @@
 #include "internal.h"
 #include "proto/lease.pb-c.h"
 #include "proto/proto.h"
+#include "server/lifecycle/executor.h"
 #include "server/membership/membership.h"
 #include "server/membership/versions.h"
-#include "server/neighbours/neighbours.h"
+#include "server/peers/fetch.h"
 #include "server/peers/forward.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
@@ -300,7 +301,7 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     } else if (strcmp(path, NODE_REPORT_PATH) == 0 && !post) {
         node_report_answer(n, body, rq);
     } else if (strcmp(path, PEER_HOST_PATH) == 0 && !post) {
-        node_host_answer(n, rq);
+        node_host_answer(n, body, rq);
     } else if (strcmp(path, "/downgrade/enabled") == 0 && !post) {
         peer_answer_text(rq, 200, "false");
     } else if (!peer_paths_of_features(n, post, path, body, rq)) {

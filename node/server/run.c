@@ -7,10 +7,10 @@
 #include "logfile/logfile.h"
 #include "server.h"
 #include "server/aside/aside.h"
-#include "server/departure/departure.h"
 #include "server/history/history.h"
 #include "server/leadership/health.h"
 #include "server/leadership/stop.h"
+#include "server/lifecycle/executor.h"
 #include "server/listeners/certificates.h"
 #include "server/listeners/listen.h"
 #include "server/member/resources.h"
@@ -23,7 +23,6 @@
 #include "server/process/restart.h"
 #include "server/repair/corruption.h"
 #include "server/repair/repair.h"
-#include "server/repair/replace.h"
 #include "server/snapshots/snapshots.h"
 #include "server/start/boot.h"
 #include "server/start/initial_auth.h"
@@ -39,7 +38,7 @@ static void on_pass(struct pass_hook *h)
 {
     struct node *n = container_of(h, struct node, pass);
     if (n->replica && !(n->restarts && n->repair.lacks_store)) {
-        node_replace_check(n);
+        node_lifecycle_pass(n);
         replica_pass(n->replica, loop_now_ms(n->loop));
         node_repair_check(n);
     }
@@ -102,7 +101,7 @@ static void run_on_tick(void *ctx)
     }
     node_history_tick(n);
     admin_tick(n->admin, now_ms);
-    node_stranded_tick(n);
+    node_lifecycle_tick(n);
     if (has_store) {
         node_corruption_tick(n);
         node_root_password_tick(n);
@@ -125,7 +124,6 @@ static void run_on_upkeep_timer(void *ctx)
     node_trim_memory(n);
     node_aside_tick(n);
     node_repair_tick(n);
-    node_replace_request_promotion(n);
 }
 
 static void on_wal(void *ctx)
@@ -187,6 +185,7 @@ static int run_serve(struct node *n)
         return err;
     }
     node_aside_start(n);
+    node_lifecycle_start(n);
     node_look_ahead_new(n);
     if (has_store) {
         node_log_listeners(n);
@@ -303,6 +302,7 @@ static void run_close(struct node *n)
     /* These cancel their requests to other members and their reads. */
     node_corruption_stop(n);
     node_neighbours_stop(n);
+    node_lifecycle_stop(n);
     node_aside_stop(n);
     node_versions_stop(n);
     /* This fails all proposals and reads, whose owners must still exist. */

@@ -119,23 +119,17 @@ freeze_main_site() {
     for i in $(main_site); do node_signal "$i" STOP; done
 }
 
-# Prints how long each step takes. Member 4 is restarted as by the systemd unit.
+# Prints how long each step takes.
 take_over() {
-    local began marked exited started written
+    local began granted written
     wait_for 30 has_lines 1 '^etcd_server_has_leader 0' curl -s -m 5 "$(node_url 4)/metrics"
     began=$(now_ms)
     ETCD_DATA_DIR=$DIR/4.data ctl_on 4 host recover --yes
-    marked=$(now_ms)
-    WAIT_PAUSE_S=0.02 wait_for 30 node_dead 4
-    exited=$(now_ms)
-    sleep 2 # RestartSec
-    started=$(now_ms)
-    rm "$DIR/4.data/recover"
-    standby_start 4 --force-new-cluster
+    granted=$(now_ms)
     WAIT_PAUSE_S=0.02 wait_for 60 ctl_on 4 put first 1 --dial-timeout 100ms --command-timeout 200ms
     written=$(now_ms)
-    echo "# first write after $((written - began)) ms: command $((marked - began)), shutdown" \
-        "$((exited - marked)), restart delay $((started - exited)), start $((written - started))" >&3
+    echo "# first write after $((written - began)) ms: command $((granted - began))," \
+        "restart $((written - granted))" >&3
 }
 
 @test "after a takeover with a large store, an API server works at the second site" {

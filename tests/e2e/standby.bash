@@ -69,10 +69,6 @@ lag_on() { # MEMBER seconds|revisions STANDBY-ID
     curl -s -m 5 "$(node_url "$1")/metrics" | sed -n "s/^cofre_standby_lag_$2{member_id=\"$3\"} //p"
 }
 
-# Restarts the node as cofre-start does after cofre-recover.
 take_over_on() { # MEMBER
     ETCD_DATA_DIR=$DIR/$1.data ctl_on "$1" host recover --yes
-    wait_for 30 node_dead "$1"
-    rm "$DIR/$1.data/recover"
-    standby_start "$1" --force-new-cluster
 }

@@ -196,7 +196,7 @@ bool fault_RECOVER(struct host *h)
         faults_cut(h, NULL);
         life_after(life_pick(FAULT_MS_MAX), NULL, faults_heal, NULL);
     }
-    operator_recover(h);
+    operator_force(h);
     return world.needs_operator = true;
 }
 

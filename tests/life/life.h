@@ -17,6 +17,7 @@
 
 #include "base/err.h"
 #include "base/rng.h"
+#include "member/member.h"
 #include "restore/restore.h"
 #include "server/member/node.h"
 
@@ -164,7 +165,7 @@ struct process {
     uint32_t waker_count;
     struct list hooks, turns;
     bool stops_loop;
-    struct waker *signal_waker;
+    struct waker *signal_waker, *request_waker;
     int signal;
     uint64_t signal_ms;
     struct node *node;   /* from the end of the start to the stop; else NULL */
@@ -312,7 +313,8 @@ uint32_t sites_count_main(void);
 
 /* site_checks.c */
 void site_checks_begin(void);
-void site_checks_recovery(struct host *h); /* before the operator forces it */
+void site_checks_allow_recovery(void);
+void site_checks_takeover(struct host *h); /* before each attempt */
 void site_checks_settled(void);            /* when all hosts have their roles */
 
 /* apps/ */
@@ -371,7 +373,10 @@ void faults_end(void);
 void salvage_check(struct process *p); /* at a linearizable read */
 
 /* operator.c */
-void operator_recover(struct host *h);
+/* Restarts the host with --force-new-cluster. */
+void operator_force(struct host *h);
+/* Runs cofre-recover --yes or cofre-leave, and waits for its result. */
+bool operator_request(struct host *h, enum member_request_kind kind);
 void operator_wipe(struct host *h, uint64_t pause_ms);
 void operator_remove(struct host *through, uint64_t id);
 void operator_back_up(struct host *h);

@@ -9,6 +9,7 @@
 #include "life.h"
 #include "proto/proto.h"
 #include "server/history/history.h"
+#include "server/lifecycle/executor.h"
 #include "server/membership/membership.h"
 
 enum {
@@ -20,6 +21,8 @@ enum {
     ACTIONS_MAX = 6,
     LOOK_MS = SECOND,
     RESTART_MS = 5 * SECOND,
+    RESPONSE_MS = 90 * SECOND,
+    RESPONSE_POLL_MS = 20,
 };
 
 void operator_wipe(struct host *h, uint64_t pause_ms)
@@ -32,13 +35,51 @@ void operator_wipe(struct host *h, uint64_t pause_ms)
     h->forces = h->has_refused = false;
 }
 
-void operator_recover(struct host *h)
+void operator_force(struct host *h)
 {
     const struct node *n = host_node(h);
     life_trace("the operator recovers %s", h->name);
     h->recovered_witness = n ? n->members.witness : 0;
     h->forces = world.has_recovered = true;
     host_kill(h, 0);
+}
+
+/* ---- requests to the node, as client/cli/commands/host sends them ---- */
+
+REPLACES(node_requests_listen);
+void __wrap_node_requests_listen(struct waker *w)
+{
+    world.running->request_waker = w;
+}
+
+bool operator_request(struct host *h, enum member_request_kind kind)
+{
+    const struct member_request rq = {
+        .kind = kind, .id = world.now_ms, .is_confirmed = true};
+    const char *request = mem_printf("%s/" MEMBER_REQUEST_FILE, h->dir);
+    const char *response = mem_printf("%s/" MEMBER_RESPONSE_FILE, h->dir);
+    struct process *p = h->process;
+    struct buf text = BUF_INIT(64 << 10);
+    if (host_node(h) == NULL || p->request_waker == NULL) {
+        return false;
+    }
+    life_trace("the operator runs %s on %s",
+               kind == MEMBER_RECOVER ? "cofre-recover" : "cofre-leave",
+               h->name);
+    member_request_encode(&rq, &text);
+    file_put(request, buf_slice(&text));
+    waker_wake(p->request_waker);
+    for (text.size = 0; file_read(response, &text) != 0 && p->is_alive;) {
+        if (world.now_ms > rq.id + RESPONSE_MS) {
+            life_fail("%s does not respond to a command", h->name);
+        }
+        life_run_until(world.now_ms + RESPONSE_POLL_MS);
+    }
+    unlink(request);
+    unlink(response);
+    life_trace("the response is: %s", buf_text(&text));
+    return strncmp(buf_text(&text), mem_printf("%" PRIx64 " 0\n", rq.id),
+                   strcspn(buf_text(&text), "\n") + 1) == 0;
 }
 
 /* ---- member remove ---- */
@@ -306,7 +347,7 @@ static void operator_act(void)
         operator_remove_gone(kept);
     }
     if (kept && !(has_leader && operator_follows(kept, host_node(kept)))) {
-        operator_recover(kept); /* also a leader with another host's volume */
+        operator_force(kept); /* also a leader with another host's volume */
         life_after(RESTART_MS, NULL, operator_restart, kept);
     }
 }

@@ -3,8 +3,8 @@
  * --force-new-cluster. No member that knew of the removal may leave for that.
  */
 #include "life.h"
-#include "server/departure/departure.h"
 #include "server/history/history.h"
+#include "server/leadership/stop.h"
 
 enum { POLL_MS = 500 };
 
@@ -70,16 +70,17 @@ bool fault_RETIRED_FORCED(struct host *h)
     return false;
 }
 
-REPLACES(node_removed);
-void __wrap_node_removed(struct node *n, bool is_left_behind)
+REPLACES(node_stop_clients);
+void __wrap_node_stop_clients(struct node *n)
 {
     const struct host *h = world.running->host;
-    if (is_left_behind && retired.informed[h->number] == n->id &&
+    if (n->state.phase == LIFECYCLE_REMOVED && n->state.is_left_behind &&
+        retired.informed[h->number] == n->id &&
         h->replaced_ms < retired.forced_ms &&
         checks_history(n) == retired.history && !retired.history->may_branch &&
         !world.has_recovered && !world.has_restored) {
         life_fail("%s leaves its cluster for a host that it has removed",
                   h->name);
     }
-    __real_node_removed(n, is_left_behind);
+    __real_node_stop_clients(n);
 }

@@ -72,7 +72,7 @@ static void salvage_repair(struct host *h)
     world.needs_operator = true;
     world.has_recovered |= !has_peers;
     if (has_peers && life_chance(50)) {
-        operator_recover(h);
+        operator_force(h);
     }
 }
 

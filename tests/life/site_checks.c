@@ -110,12 +110,13 @@ static void site_checks_read_lag(void *ctx)
     takeover.current_ms = world.now_ms - MIN(world.now_ms, age_ms);
 }
 
-void site_checks_recovery(struct host *h)
+void site_checks_allow_recovery(void)
 {
     history_count_max++;
-    if (!sites_is_standby(h)) {
-        return;
-    }
+}
+
+void site_checks_takeover(struct host *h)
+{
     takeover.host = h;
     takeover.history = checks_history(host_node(h));
     for (uint32_t i = 0; i < world.host_count; i++) {

@@ -156,8 +156,8 @@ static void sites_recover_main(void)
 {
     struct host *h = &world.hosts[world.main_site ? world.host_count - 1 : 0];
     sites_cut_wan(life_chance(50));
-    site_checks_recovery(h);
-    operator_recover(h);
+    site_checks_allow_recovery();
+    operator_force(h);
     sites_pass(STORM_MS_MAX);
 }
 
@@ -189,7 +189,10 @@ static bool sites_promote(struct host *h)
 static bool sites_demote(struct host *h)
 {
     const struct member *m = sites_member_of(h);
-    if (m && !m->is_learner) {
+    if (m && !m->is_learner && world.seed % 2) {
+        operator_request(h, MEMBER_LEAVE);
+        m = sites_member_of(h);
+    } else if (m && !m->is_learner) {
         operator_remove(operator_find_leader(), m->id);
     }
     return operator_find_leader() && (m == NULL || m->is_learner);
@@ -236,37 +239,39 @@ static void sites_move(void)
 
 /* ---- the loss of the main site, and its return ---- */
 
-/* As cofre-recover chooses it; NULL: a standby is not running. */
-static struct host *sites_best_standby(void)
+/* The operator runs the command on one standby after the other, and goes on
+ * after a success, as a loop over the hosts does. A standby that is down during
+ * a takeover is taken for lost, so the loop begins only when all are running.
+ */
+static bool sites_recover_anywhere(struct host *unused)
 {
-    struct host *best = NULL;
+    struct host *survivor = NULL;
     EACH_HOST(h) {
-        if (!sites_is_standby(h)) {
+        if (sites_is_standby(h) && host_node(h) == NULL) {
+            return false;
+        }
+    }
+    EACH_HOST(h) {
+        if (!sites_is_standby(h) || host_node(h) == NULL) {
             continue;
         }
-        if (host_node(h) == NULL) {
-            return NULL;
+        if (survivor == NULL) {
+            site_checks_takeover(h);
         }
-        const struct raft_status a = *replica_status(host_node(h)->replica),
-                                 *b = best ? replica_status(
-                                                 host_node(best)->replica)
-                                           : NULL;
-        if (b == NULL || a.last_term > b->last_term ||
-            (a.last_term == b->last_term && a.last_index > b->last_index)) {
-            best = h;
+        if (!operator_request(h, MEMBER_RECOVER)) {
+            continue;
+        }
+        if (survivor) {
+            life_fail("%s and %s have both taken over", survivor->name,
+                      h->name);
+        }
+        survivor = h;
+        world.has_recovered = true;
+        if (life_chance(50)) {
+            host_kill(h, life_pick(20 * SECOND));
         }
     }
-    return best;
-}
-
-static bool sites_has_no_leader(struct host *unused)
-{
-    bool has_none = sites_best_standby();
-    EACH_HOST(h) {
-        has_none = has_none && !(sites_is_standby(h) &&
-                                 replica_has_leader(host_node(h)->replica));
-    }
-    return has_none;
+    return survivor;
 }
 
 static bool sites_has_left(struct host *h)
@@ -322,11 +327,9 @@ static void sites_take_over(void)
             host_kill(h, 0);
         }
     }
-    sites_await(sites_has_no_leader, world.hosts,
-                "is still taken for a leader by a standby");
-    struct host *h = sites_best_standby();
-    site_checks_recovery(h);
-    operator_recover(h);
+    site_checks_allow_recovery();
+    sites_await(sites_recover_anywhere, world.hosts,
+                "has no standby that may take over");
     world.main_site ^= 1;
     sites_crash_sometimes();
     sites_pass(STORM_MS_MAX);

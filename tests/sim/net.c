@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "server/departure/departure.h"
+#include "server/lifecycle/executor.h"
 #include "server/membership/membership.h"
 #include "server/snapshots/snapshots.h"
 #include "sim.h"

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/err.h"
-#include "server/departure/departure.h"
 #include "server/history/history.h"
 #include "server/leadership/stop.h"
+#include "server/lifecycle/executor.h"
 #include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"

@@ -134,7 +134,22 @@ void api_set_urls(struct api *a, uint64_t member, char *const *urls,
     api_propose_change(a, &c->change, &c->proposal);
 }
 
-/* ---- a replacement ---- */
+/* ---- a removal, and a replacement ---- */
+
+void api_remove(struct api *a, uint64_t member,
+                void (*done)(void *done_ctx, int err), void *done_ctx)
+{
+    struct change *c = change_new(a, done_ctx);
+    c->done = done;
+    c->change = (struct member_change){.type = RAFT_CONF_REMOVE_NODE,
+                                       .member = {.id = member}};
+    int err = api_check_strict(a, &c->change);
+    if (err) {
+        change_end(c, err);
+    } else {
+        api_propose_change(a, &c->change, &c->proposal);
+    }
+}
 
 static void add_learner(struct change *c)
 {

@@ -13,7 +13,8 @@ void lifecycle_begin_history(struct lifecycle *s, uint64_t id, int64_t revision)
 {
     s->history = (struct history){
         .id = id, .parent = s->history.id, .parting_revision = revision};
-    s->is_promoted = false;
+    s->is_promoted = s->recovers = false;
+    s->survivor = 0;
 }
 
 void lifecycle_enter(struct lifecycle *s, enum lifecycle_phase phase)

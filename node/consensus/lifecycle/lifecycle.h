@@ -74,6 +74,12 @@ struct lifecycle {
      * replace the host, and would then pass for a recovery. */
     uint64_t rejected_history_id;
     uint64_t revoked_witness; /* id of a witness to be revoked; 0: none */
+    /* The other member whose recovery this one has agreed to; 0: none. */
+    uint64_t survivor;
+    bool recovers; /* the others have agreed, and the next start forces it */
+    /* The history that this standby has left for a recovered one; 0: none. Its
+     * log may not have received that recovery yet. */
+    uint64_t followed_from;
 };
 
 /* Changes the phase, and asserts that the transition exists. */

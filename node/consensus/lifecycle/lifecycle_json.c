@@ -3,7 +3,8 @@
  *   {"format":1,"phase":"normal","history":"ID PARENT REVISION","volume":"ID",
  *    "bootstrap_members":["ID",..],"member":"ID","cluster":"ID","promoted":false,
  *    "restored":REVISION,"compared":false,"differs":false,"revokes":"ID",
- *    "superseded":"TERM","behind":false}
+ *    "superseded":"TERM","behind":false,"survivor":"ID","recovers":false,
+ *    "followed":"ID"}
  * Absent fields are 0, and unknown ones are ignored; a change that older
  * versions must not ignore increments "format".
  */
@@ -55,13 +56,15 @@ void lifecycle_encode(const struct lifecycle *s, struct buf *out)
                "\",\"promoted\":%s,\"restored\":%" PRId64
                ",\"compared\":%s,\"differs\":%s,\"revokes\":\"%" PRIx64
                "\",\"rejected\":\"%" PRIx64 "\",\"superseded\":\"%" PRIx64
-               "\",\"behind\":%s}\n",
+               "\",\"behind\":%s,\"survivor\":\"%" PRIx64
+               "\",\"recovers\":%s,\"followed\":\"%" PRIx64 "\"}\n",
                s->member_id, s->cluster_id, lifecycle_bool_text(s->is_promoted),
                s->restored_revision,
                lifecycle_bool_text(s->is_restore_compared),
                lifecycle_bool_text(s->store_differs), s->revoked_witness,
                s->rejected_history_id, s->superseded_term,
-               lifecycle_bool_text(s->is_left_behind));
+               lifecycle_bool_text(s->is_left_behind), s->survivor,
+               lifecycle_bool_text(s->recovers), s->followed_from);
 }
 
 static bool lifecycle_read_id(const json_t *field, uint64_t *ret)
@@ -91,6 +94,9 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
                           &s->superseded_term) &&
         lifecycle_read_id(json_object_get(root, "rejected"),
                           &s->rejected_history_id) &&
+        lifecycle_read_id(json_object_get(root, "survivor"), &s->survivor) &&
+        lifecycle_read_id(json_object_get(root, "followed"),
+                          &s->followed_from) &&
         json_array_size(bootstrap_members) <= MEMBERS_MAX;
     for (size_t i = 0; is_valid && i < json_array_size(bootstrap_members);
          i++) {
@@ -100,6 +106,7 @@ static bool lifecycle_read_fields(const json_t *root, struct lifecycle *s)
     }
     s->is_promoted = json_is_true(json_object_get(root, "promoted"));
     s->is_left_behind = json_is_true(json_object_get(root, "behind"));
+    s->recovers = json_is_true(json_object_get(root, "recovers"));
     s->restored_revision =
         json_integer_value(json_object_get(root, "restored"));
     s->is_restore_compared = json_is_true(json_object_get(root, "compared"));

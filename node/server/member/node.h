@@ -126,6 +126,8 @@ struct node {
     struct node_health health;
     struct node_history *history; /* NULL: before its first use */
     struct node_host host;
+    struct node_lifecycle *lifecycle; /* NULL: it does not serve yet */
+    struct node_observer *observer;   /* as `lifecycle` */
     struct node_listeners listeners;
     struct node_look_ahead look_ahead;
     struct node_metrics metrics;

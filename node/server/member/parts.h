@@ -92,12 +92,7 @@ struct node_host {
         uint64_t id;
         char *url;
     } found[MEMBERS_MAX];
-    /* When departure/stranded.c has last asked the other members. */
     uint64_t witness_probe_ms; /* see node_witness_probe_ms() */
-    uint64_t stranded_poll_ms;
-    uint64_t tick_ms; /* time of the last tick; 0: none yet */
-    /* node_leader_is_current() is false until this time. */
-    uint64_t leader_doubted_ms;
     /* The change of this member's own URLs. */
     struct {
         bool is_under_way;
@@ -123,11 +118,6 @@ struct node_repair {
     bool has_no_source; /* no peer had a store, so the damaged one is served */
     bool
         log_is_damaged; /* old segments are damaged; scrub.c will delete them */
-    /* The promotion after this member was replaced, see replace.h. */
-    struct node_promotion {
-        bool is_requesting;
-        uint64_t next_request_ms;
-    } promotion;
     struct node_corruption *corruption;
     struct checkpoints checkpoints;
     struct node_scrub *scrub;

@@ -3,8 +3,7 @@
 #ifndef SERVER_NEIGHBOURS_H
 #define SERVER_NEIGHBOURS_H
 
-#include "peer/peer.h"
-#include "replica/replica.h"
+#include "formation/formation.h"
 
 struct config;
 struct node;
@@ -13,9 +12,11 @@ struct node;
  * errors are those of members_parse(). */
 int node_expected_hosts(const struct config *c, struct members *ret,
                         const char **ret_why);
-void node_host_answer(struct node *n, struct peer_request *rq);
-void node_neighbours_start(struct node *n);
+void node_neighbours_start(struct node *n); /* after node_observe_start() */
 void node_neighbours_stop(struct node *n);
+/* The observer has a new result for the host at `index`. */
+void node_neighbours_note(struct node *n, uint32_t index,
+                          enum formation_relation relation);
 /* A host that belongs to a separate cluster, or has a copy of the data; NULL:
  * none is known. */
 const char *node_neighbours_trouble(struct node *n);

@@ -4,6 +4,8 @@
 
 #include "peer/peer.h"
 
+#define NODE_REPORT_PATH "/cofre/report"
+
 struct member;
 struct node;
 

@@ -1,26 +1,15 @@
-/* Replaces another member whose log is damaged; and after this member has been
- * replaced, requests its promotion. See replace.h. */
+/* Replaces another member whose log is damaged or lost. See replace.h. */
 #include "replace.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "server/aside/aside.h"
-#include "server/history/history.h"
 #include "server/member/node.h"
-#include "server/member/state.h"
 #include "server/membership/membership.h"
-#include "server/peers/forward.h"
-#include "server/process/restart.h"
 
 #define NO_MAJORITY "the other members would lose quorum without this one\n"
-
-enum { VOTE_PAUSE_MS = 1000 };
-
-/* ---- requests of other members ---- */
 
 struct replace_request {
     struct node *node;
@@ -152,98 +141,4 @@ void node_replace_answer(struct node *n, bool is_retry, struct slice body,
     }
     replace_member(n, &old, is_retry, rq);
     member_release(&old);
-}
-
-/* ---- a log that is not the cluster's ---- */
-
-void node_replace_superseded(struct node *n, uint64_t by, uint64_t term,
-                             const struct members *ms)
-{
-    log_error("this member's committed entries conflict with the cluster's, "
-              "because the cluster continued from an older copy of a data "
-              "directory or from a different snapshot; moving this member's "
-              "data aside and requesting the cluster's data",
-              LOG_ID("local-member-id", n->id), LOG_ID("remote-peer-id", by),
-              LOG_INT("revision", node_lineage(n)->revision),
-              LOG_STR("path", n->paths.member));
-    const struct history theirs = node_history_of_member(n, by);
-    int err = node_aside_record(n, true);
-    if (theirs.id) {
-        n->state.history = theirs;
-    }
-    n->state.superseded_term = term;
-    n->state.is_promoted |= !replica_status(n->replica)->is_learner;
-    err = err ? err : replacement_note_added(n, ms, n->id);
-    log_flush(LOG_FLUSH_MS);
-    if (err) {
-        _exit(1);
-    }
-    restart_now();
-}
-
-void node_replace_check(struct node *n)
-{
-    const struct raft_status *now = replica_status(n->replica);
-    if (n->state.phase == LIFECYCLE_REMOVED) {
-        return; /* the member stops, and its data is not used again */
-    }
-    if (now->superseded_by) {
-        node_replace_superseded(n, now->superseded_by, now->superseded_term,
-                                node_known_members(n));
-    }
-    if (now->lost_index == 0) {
-        return;
-    }
-    log_error(
-        "this member has acknowledged entries that are missing from its log: "
-        "the data directory is an older copy, or the disk has lost writes",
-        LOG_ID("local-member-id", n->id),
-        LOG_UINT("last-index", now->last_index),
-        LOG_UINT("acknowledged-index", now->lost_index),
-        LOG_STR("path", n->config->data_dir));
-    /* Nothing that was received in this pass gets a response. */
-    if (node_aside_record(n, false) == 0 &&
-        node_state_enter(n, LIFECYCLE_OUTDATED) == 0) {
-        log_flush(LOG_FLUSH_MS);
-        restart_now();
-    }
-}
-
-/* ---- the promotion of this member ---- */
-
-static void replace_on_promotion(void *ctx, int err)
-{
-    struct node *n = ctx;
-    n->repair.promotion.next_request_ms = loop_now_ms(n->loop) + VOTE_PAUSE_MS;
-    n->repair.promotion.is_requesting = false;
-}
-
-void node_replace_request_promotion(struct node *n)
-{
-    struct node_promotion *r = &n->repair.promotion;
-    const struct member *self = members_find(&n->members, n->id);
-    if (n->state.phase != LIFECYCLE_LEARNER || n->stopping || self == NULL ||
-        r->is_requesting) {
-        return;
-    }
-    bool is_promoted = n->state.is_promoted &&
-                       (!self->is_standby || HAS_BUG(LIFE_STANDBY_PROMOTED));
-    if (!self->is_learner ||
-        (!is_promoted && mvcc_durable_index(n->store.mvcc))) {
-        if (!node_aside_is_compared(n)) {
-            return;
-        }
-        log_info(
-            node_aside_delete_log(n) ? "this member has been replaced "
-                                       "successfully; deleted its damaged log"
-                                     : "this member has joined the cluster",
-            LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id));
-        n->state.is_promoted = false;
-        lifecycle_enter(&n->state, LIFECYCLE_NORMAL);
-        node_state_save_async(n, NULL);
-    } else if (is_promoted && replica_has_leader(n->replica) &&
-               loop_now_ms(n->loop) >= r->next_request_ms) {
-        r->is_requesting = true;
-        node_forward_promote(n, n->id, "", replace_on_promotion, n);
-    }
 }

@@ -71,16 +71,5 @@ int boot_replace_log(struct node *n);
  * succeeded although its response was lost. */
 void node_replace_answer(struct node *n, bool is_retry, struct slice body,
                          struct peer_request *rq);
-/* The branch of member `by`, which has reached `term` and has the members `ms`,
- * has superseded this member's. Restarts the process, which keeps its id and
- * begins an empty log. */
-_Noreturn void node_replace_superseded(struct node *n, uint64_t by,
-                                       uint64_t term, const struct members *ms);
-/* Before each pass: restarts the process if Raft has found that this member has
- * lost acknowledged entries, or that a leader has superseded its log. */
-void node_replace_check(struct node *n);
-/* Every NODE_UPKEEP_INTERVAL_MS: requests the promotion of a learner that was a
- * voter, and ends the replacement when it is promoted. */
-void node_replace_request_promotion(struct node *n);
 
 #endif

@@ -1,6 +1,7 @@
 /*
  * --force-new-cluster: the other members are permanently lost, and this member
- * continues alone, with its ids and its whole log. Uncommitted entries are
+ * continues as the only voter, with its ids and its whole log. Standbys remain
+ * members, so that they keep their copies. Uncommitted entries are
  * kept, too: the log does not always have the newest commit index, so any of
  * them may have been committed and acknowledged. The removed members may have
  * more, so a new history begins, and their witness is revoked.
@@ -118,7 +119,7 @@ static int boot_force_append(struct node *n, struct boot_log *log, int type,
  * standby may also have missed many elections, and Patroni ignores a member
  * whose term is lower than one that it has seen. */
 static int boot_force_begin_epoch(struct node *n, struct boot_log *log,
-                                  bool is_standby)
+                                  bool is_standby, uint64_t recovered_from)
 {
     enum { STANDBY_SKIPPED_TERMS = 10000 };
     uint64_t term = log->hard.term > n->state.superseded_term
@@ -129,7 +130,7 @@ static int boot_force_begin_epoch(struct node *n, struct boot_log *log,
     wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
     return boot_force_append_entry(
         n, log, RAFT_ENTRY_NORMAL,
-        epoch_entry_encode(node_random() | 1, n->state.history.parent));
+        epoch_entry_encode(node_random() | 1, recovered_from));
 }
 
 /* The log may have the entries of an earlier recovery that the store lacks. */
@@ -149,19 +150,23 @@ static long long boot_force_skip(const struct node *n,
     return revision_clock_skip(revision);
 }
 
-/* The context of the last removal: the removed members may have acknowledged
- * entries that this one does not have, so clients may have seen higher
- * revisions. */
+static bool boot_force_removes(const struct node *n, const struct member *m)
+{
+    return m->id != n->id && !m->is_standby;
+}
+
+/* The context of the last of the `left` removals: the removed members may have
+ * acknowledged entries that this one does not have, so clients may have seen
+ * higher revisions. */
 static int boot_force_remove_others(struct node *n, struct boot_log *log,
-                                    const struct members *ms)
+                                    const struct members *ms, uint32_t left)
 {
     char json[64];
     snprintf(json, sizeof json, "{\"" MEMBER_CHANGE_RAISE "\":%lld}",
              boot_force_skip(n, log));
-    uint32_t left = ms->count - 1;
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < ms->count; i++) {
-        if (ms->list[i].id != n->id) {
+        if (boot_force_removes(n, &ms->list[i])) {
             err =
                 boot_force_append(n, log, RAFT_CONF_REMOVE_NODE, ms->list[i].id,
                                   slice_str(--left ? "" : json));
@@ -228,7 +233,15 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     if (err == 0 && has_lost_entries) {
         boot_record_store(n, log);
     }
-    err = err ? err : boot_force_begin_epoch(n, log, self->is_standby);
+    /* The members of the history before the last recovery must stop, too. */
+    uint64_t earlier = n->state.followed_from;
+    if (err == 0 && earlier &&
+        !lineage_is_recovered_from(node_lineage(n), earlier)) {
+        err = boot_force_begin_epoch(n, log, false, earlier);
+    }
+    err = err ? err
+              : boot_force_begin_epoch(n, log, self->is_standby,
+                                       n->state.history.parent);
     if (err == 0 && self->is_learner) {
         /* First, because the cluster must always have a voter. */
         char json[96];
@@ -238,14 +251,19 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
         err = boot_force_append(n, log, RAFT_CONF_ADD_NODE, n->id,
                                 slice_str(json));
     }
-    if (err == 0 && ms->count > 1) {
-        err = boot_force_remove_others(n, log, ms);
-    } else if (err == 0 && (has_lost_entries || may_lack_writes)) {
+    uint32_t removal_count = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        removal_count += boot_force_removes(n, &ms->list[i]);
+    }
+    if (err == 0 && removal_count) {
+        err = boot_force_remove_others(n, log, ms, removal_count);
+    } else if (err == 0 &&
+               (has_lost_entries || may_lack_writes || ms->count > 1)) {
         char by[24];
         snprintf(by, sizeof by, "%lld", boot_force_skip(n, log));
         err = boot_force_set(n, log, self, MEMBER_CHANGE_RAISE, by);
     }
-    if (err == 0 && ms->count == 1 && ms->witness) {
+    if (err == 0 && removal_count == 0 && ms->witness) {
         err = boot_force_set(n, log, self, MEMBER_CHANGE_WITNESS, "0");
     }
     if (err) {
@@ -272,7 +290,7 @@ int boot_force_new(struct node *n, struct boot_log *log)
     if (log->hard.term < now.hard.term) {
         log->hard.term = now.hard.term;
     }
-    log_warn("forcing a new cluster with this member as its only member",
+    log_warn("forcing a new cluster with this member as its only voter",
              LOG_ID("local-member-id", n->id),
              LOG_ID("cluster-id", n->cluster_id));
     uint64_t changed = boot_force_cancel_removals(n, log, now.hard.commit);

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"
-#include "server/departure/departure.h"
+#include "server/lifecycle/executor.h"
 #include "server/membership/membership.h"
 #include "server/store/store.h"
 

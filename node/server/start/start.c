@@ -57,6 +57,8 @@ static int start_look(struct start *s)
         err = boot_refuse("cannot open the write-ahead log", n->paths.wal,
                           wal_error_text());
     }
+    err = err ? err : node_state_load(n);
+    n->config->force_new_cluster |= n->state.recovers;
     s->facts = (struct lifecycle_facts){
         .is_automatic = boot_is_automatic(n),
         .forces = n->config->force_new_cluster,
@@ -71,7 +73,7 @@ static int start_look(struct start *s)
         &s->log,
         has_own_store ? n->config->snapshot_catchup_entries : UINT64_MAX,
         has_own_store ? NODE_LOG_BYTES_MAX : NODE_LOG_BYTES_WAITED_MAX);
-    return err ? err : node_state_load(n);
+    return err;
 }
 
 /* Modules keep parts of a store that was open, so the process begins again. */
@@ -317,6 +319,10 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
     boot_log_release(&s.log);
     if (err == 0) {
         node_history_start(n);
+    } else if (n->state.recovers) {
+        /* The next start can then have the cluster repair this member. */
+        n->state.recovers = false;
+        node_state_save(n);
     }
     return err;
 }

@@ -9,8 +9,6 @@
 #include "features/feature.h"
 #include "findings/findings.h"
 
-#define NODE_REPORT_PATH "/cofre/report"
-
 /* survey.c: all other functions need a started survey. */
 void node_survey_start(struct node *n);
 void node_survey_stop(struct node *n);

@@ -50,7 +50,7 @@ lists_only() { # NAME...
     has "$output" compacted
 }
 
-@test "cofre-recover and cofre-leave use the endpoint of their own node" {
+@test "cofre-recover and cofre-leave apply only to their own node, whatever the endpoints" {
     local i
     cluster_init 3 --initial-cluster-state auto
     for i in 1 2 3; do start_as_kit "$i"; done
@@ -58,9 +58,7 @@ lists_only() { # NAME...
     export ETCD_DATA_DIR=$DIR/3.data
     run ! ctl_on 1 host recover --join --yes
     has "$output" "set ETCDCTL_ENDPOINTS to that node's client URL"
-    run ! ctl_on 1 host leave
-    has "$output" "set ETCDCTL_ENDPOINTS to that node's client URL"
-    wait_for 60 ctl host leave
+    wait_for 60 ctl_on 1 host leave
     wait_for 30 lists_only m1 m2
 }
 
@@ -79,19 +77,16 @@ lists_only() { # NAME...
     wait_for 30 lists_only m1 m2
 }
 
-@test "cofre-leave on the last node fails when the other one leaves first" {
-    cluster_init 2 --initial-cluster-state auto
+@test "cofre-leave needs no login, and fails on the last node" {
+    cluster_init 2 --initial-cluster-state auto --bcrypt-cost 4
     start_as_kit 1
     start_as_kit 2
-    wait_for 60 ctl put a 1
-    # A node with a wrong client URL keeps the command waiting.
-    node_stop 2
-    start_as_kit 2 --advertise-client-urls "http://127.0.0.1:$(free_port)"
-    wait_for 30 node_healthy 2
-    ETCD_DATA_DIR=$DIR/1.data background leave "$COFRECTL" --endpoints "$(node_url 1)" host leave
-    wait_for 30 test -e "$DIR/1.data/leaving"
-    wait_for 60 ctl_on 1 member remove "$(id_of 2)"
-    wait_for 60 grep -q 'only node in its cluster' "$DIR/leave.log"
+    wait_for 60 ctl user add root:secret
+    ctl auth enable
+    ETCD_DATA_DIR=$DIR/2.data wait_for 60 ctl host leave
+    "$COFRECTL" host has-left "$DIR/2.data"
+    is_last() { has "$(ETCD_DATA_DIR=$DIR/1.data ctl host leave 2>&1)" 'only node in its cluster'; }
+    is_last
     [ ! -e "$DIR/1.data/leaving" ]
 }
 
@@ -116,6 +111,7 @@ lists_only() { # NAME...
     start_as_kit 3 --initial-cluster-state existing --initial-cluster "$(<"$DIR/initial"),m3=$(peer_url 3)"
     wait_for 30 grep -q 'ready to serve client requests' "$DIR/3.log"
     wait_for 30 ctl move-leader "$(id_of 2)"
+    ctl_on 1 put b 1 # The learner must not have a longer log.
     node_kill 2
     wait_for 30 recover_on 1
     has "$(recover_on 3 2>&1 || true)" "this node is a learner; run this command on m1"
@@ -132,7 +128,7 @@ lists_only() { # NAME...
     COFRE=$ETCD node_start 2
     for i in 3 4; do node_start "$i"; done
     for i in 1 2 3 4; do wait_for 30 node_healthy "$i"; done
-    has "$(ETCD_DATA_DIR=$DIR/1.data ctl_on 2 host leave 2>&1)" "set ETCDCTL_ENDPOINTS to that node's client URL"
+    has "$(ETCD_DATA_DIR=$DIR/1.data ctl_on 2 host recover --join 2>&1)" "set ETCDCTL_ENDPOINTS to that node's client URL"
     for i in 3 4; do node_kill "$i"; done
     is_refused() { has "$(recover_on 1 2>&1)" "m2 is running and may have more writes"; }
     wait_for 30 is_refused

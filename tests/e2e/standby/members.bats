@@ -146,8 +146,6 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     wait_for 30 ctl_on "$best" put after 1
     (($(revision_on "$best") > LAST))
     (($(ctl_on "$best" get x -w json | jq .header.raft_term) > TERM_SEEN + 1000))
-    # shellcheck disable=SC2046 # numbers
-    restart_when_removed standby_start $(second_site | grep -vx "$best")
     for i in 4 5 6; do wait_for 90 is_voter "$i"; done
 
     for i in 1 2 3; do site_start "$i"; done
@@ -165,6 +163,55 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     has_value 1 late ''
     wait_for 60 reports 4 'writes_set_aside: the previous data of m1 contains'
     wait_for 30 reports 4 '3 voters, 3 healthy'
+}
+
+@test "a second command cannot begin another takeover while the first standby restarts" {
+    local first=2 second=3
+    sites_init 1 2
+    sites_start
+    lose_main_site
+    if ! take_over_on 2; then first=3 second=2 && take_over_on 3; fi
+    node_kill "$first"
+    run ! take_over_on "$second"
+    # The second standby may already have seen the new history.
+    [[ $output == *"cofre-recover --yes --lost m$first"* || $output == *"cluster's data"* ]] ||
+        grep -q 'continues in the new history' "$DIR/$second.log"
+    standby_start "$first"
+    wait_for 90 is_voter "$second"
+    wait_for 30 ctl_on "$first" put after 1
+    has_value "$second" after 1
+}
+
+@test "a standby with newer data is recovered instead of a voter" {
+    sites_init 3 1
+    sites_start
+    node_stop 3
+    wait_for 30 ctl_on 1 put paid 1
+    wait_for 30 has_value 4 paid 1
+    node_kill 1
+    node_kill 2
+    site_start 3
+    is_referred() { has "$(take_over_on 3 2>&1)" 'm4 has more recent data'; }
+    wait_for 60 is_referred
+    wait_for 60 take_over_on 4
+    wait_for 30 has_value 4 paid 1
+}
+
+@test "a standby stays a member through a recovery, and keeps its copy" {
+    local id
+    sites_init 3 1
+    sites_start
+    ctl_on 1 put a 1
+    wait_for 30 has_value 4 a 1
+    id=$(member_id 4)
+    node_kill 2
+    node_kill 3
+    wait_for 60 take_over_on 1
+    wait_for 30 ctl_on 1 put after 1
+    wait_for 60 has_value 4 after 1
+    is "$id" "$(member_id 4)"
+    is_standby 4
+    run ! compgen -G "$DIR/4.data/member.removed-*"
 }
 
 @test "an old site with one empty disk starts no empty cluster" {

@@ -109,8 +109,6 @@ writes_somewhere() { # KEY VALUE
     start_host 1 2
     wait_for 30 grep -q 'this member cannot become the leader' "$DIR/1.log"
     kit_command 1 recover --yes
-    wait_for 30 is_deserted 1
-    start_host 1 2
     wait_for 30 on 1 put /six 6
     start_host 2 2
     wait_for 60 value 2 /four 4

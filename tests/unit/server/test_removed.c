@@ -1,7 +1,7 @@
 /* A peer reports the removal of a member that cannot campaign. */
 #include "../replica/rig.h"
 
-#include "server/departure/departure.h"
+#include "server/lifecycle/executor.h"
 #include "server/member/node.h"
 
 static void (*poll_removal)(void *ctx);
@@ -22,11 +22,6 @@ struct timer *__wrap_timer_new(struct loop *l, void (*fire)(void *ctx),
 
 __typeof__(timer_start) __wrap_timer_start;
 void __wrap_timer_start(struct timer *t, uint64_t after_ms, uint64_t repeat_ms)
-{
-}
-
-__typeof__(node_stranded_ask) __wrap_node_stranded_ask;
-void __wrap_node_stranded_ask(struct node *n)
 {
 }
 

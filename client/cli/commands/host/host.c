@@ -8,12 +8,16 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/container.h"
 #include "base/err.h"
 #include "base/file.h"
@@ -21,7 +25,13 @@
 #include "cli/commands/backup/backup.h"
 #include "lifecycle/lifecycle.h"
 
-enum { TRIES_MAX = 20, LINE_MAX_BYTES = 2 << 20 };
+enum {
+    LINE_MAX_BYTES = 2 << 20,
+    POLL_MS = 20,
+    /* for the node to take a request, and for its response */
+    TAKE_MS = 20000,
+    RESPONSE_MS = 90000,
+};
 
 /* ---- the running node ---- */
 
@@ -46,7 +56,7 @@ static const char *host_data_dir_of(struct cli *x, const char *process)
     return found;
 }
 
-static void host_find_process(struct cli *x, struct host_node *ret)
+void host_find_process(struct cli *x, struct host_node *ret)
 {
     const char *wanted = getenv("ETCD_DATA_DIR");
     int count = 0;
@@ -127,25 +137,6 @@ void host_find_local(struct cli *x, struct host_node *ret)
              ret->data_dir, pflag_text(&x->flags, "endpoints"));
 }
 
-/* Also connects to the node. Exits the process if it does not respond. */
-static void host_find_node(struct cli *x, struct host_node *ret)
-{
-    host_find_local(x, ret);
-    cli_connect(x, true);
-    Pb__StatusRequest request = PB__STATUS_REQUEST__INIT;
-    struct cofre_reply *reply = cli_call(x, &request.base, NULL);
-    ret->id = CLI_MESSAGE(Pb__StatusResponse, reply)->header->member_id;
-    cofre_reply_free(reply);
-}
-
-static const Pb__MemberListResponse *host_members(struct cli *x)
-{
-    /* The reply is not freed: the process exits soon. */
-    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
-    return CLI_MESSAGE(Pb__MemberListResponse,
-                       cli_call(x, &request.base, NULL));
-}
-
 const char *host_path(struct cli *x, const struct host_node *h,
                       const char *name)
 {
@@ -168,107 +159,89 @@ void host_put(struct cli *x, const struct host_node *h, const char *name,
     }
 }
 
+/* ---- requests ---- */
+
+/* NULL: the file does not have the response to `rq` yet. */
+static const char *host_read_response(struct cli *x, const char *path,
+                                      const struct member_request *rq,
+                                      bool *ret_is_granted)
+{
+    struct buf text = BUF_INIT(LINE_MAX_BYTES);
+    const char *result = NULL;
+    char *rest;
+    if (file_read(path, &text) == 0 &&
+        strtoull(buf_text(&text), &rest, 16) == rq->id && strchr(rest, '\n')) {
+        *ret_is_granted = strncmp(rest, " 0\n", 3) == 0;
+        result = arena_strdup(&x->flags.arena, strchr(rest, '\n') + 1);
+        unlink(path);
+    }
+    buf_release(&text);
+    return result;
+}
+
+const char *host_ask(struct cli *x, const struct host_node *h,
+                     struct member_request *rq, bool *ret_is_granted)
+{
+    const char *request = host_path(x, h, MEMBER_REQUEST_FILE);
+    const char *response = host_path(x, h, MEMBER_RESPONSE_FILE);
+    struct buf json = BUF_INIT(LINE_MAX_BYTES);
+    /* Commands take turns. Without locks, the later one replaces the other. */
+    flock(open(h->data_dir, O_RDONLY | O_CLOEXEC), LOCK_EX);
+    rq->id = clock_now_ns();
+    member_request_encode(rq, &json);
+    host_put(x, h, MEMBER_REQUEST_FILE, buf_slice(&json));
+    buf_release(&json);
+    for (int waited_ms = 0; waited_ms < RESPONSE_MS; waited_ms += POLL_MS) {
+        bool is_taken = access(request, F_OK) != 0;
+        /* A node that is still starting ignores the signal. */
+        bool runs = kill(h->process, is_taken ? 0 : SIGURG) == 0;
+        const char *text = host_read_response(x, response, rq, ret_is_granted);
+        if (text) {
+            return text;
+        }
+        if (!runs || (!is_taken && waited_ms >= TAKE_MS)) {
+            break;
+        }
+        usleep(POLL_MS * 1000);
+    }
+    cli_exit(CLI_EXIT_BAD_CONNECTION,
+             unlink(request) == 0
+                 ? "the node for %s is not responding; check its log. If it "
+                   "still runs an older version of cofre, restart it first"
+                 : "the node for %s has stopped or is not responding; check "
+                   "its log",
+             h->data_dir);
+}
+
 /* ---- leave ---- */
-
-/* Transfers the leadership first, which avoids an election. If this node is not
- * the leader, the call fails without effect. */
-static void host_move_leader(struct cli *x, const struct host_node *h,
-                             const Pb__MemberListResponse *all,
-                             const struct host_order *o)
-{
-    for (size_t i = 0; i < all->n_members; i++) {
-        const Pb__Member *m = all->members[i];
-        if (m->id != h->id && !m->islearner && m->name[0] && host_stays(m, o)) {
-            Pb__MoveLeaderRequest request = PB__MOVE_LEADER_REQUEST__INIT;
-            request.targetid = m->id;
-            cli_try_call(x->client, &request.base, NULL);
-            return;
-        }
-    }
-}
-
-static const char only_node[] = "this is the only node in its cluster";
-
-/* The other nodes may have left at the same time. */
-static bool host_is_last(struct cli *x, const struct host_node *h)
-{
-    struct cofre_reply *reply = NULL;
-    Pb__MemberListRequest request = PB__MEMBER_LIST_REQUEST__INIT;
-    if (cli_try_call(x->client, &request.base, &reply) != COFRE_OK) {
-        return false;
-    }
-    const Pb__MemberListResponse *all =
-        CLI_MESSAGE(Pb__MemberListResponse, reply);
-    bool is_last = all->n_members == 1 && all->members[0]->id == h->id;
-    cofre_reply_free(reply);
-    return is_last;
-}
-
-static void host_remove(struct cli *x, const struct host_node *h,
-                        const char *others)
-{
-    struct cofre *client = cli_open_one(x, others);
-    Pb__MemberRemoveRequest request = PB__MEMBER_REMOVE_REQUEST__INIT;
-    request.id = h->id;
-    for (int i = 1; cli_try_call(client, &request.base, NULL) != COFRE_OK;
-         i++) {
-        int code = cofre_error_code(client);
-        if (code == COFRE_NOT_FOUND) {
-            return;
-        }
-        /* Members have been connected only for a short time, or the leader has
-         * changed or is busy. The removal may have succeeded nevertheless. */
-        bool is_temporary = code == COFRE_DEADLINE_EXCEEDED ||
-                            (code == COFRE_UNAVAILABLE &&
-                             proto_is_api_error(cofre_error_text(client)));
-        if (host_is_last(x, h)) {
-            unlink(host_path(x, h, CONTAINER_LEAVING));
-            cli_exit(CLI_EXIT_ERROR, "%s", only_node);
-        }
-        if (i == TRIES_MAX || !is_temporary) {
-            unlink(host_path(x, h, CONTAINER_LEAVING));
-            cli_exit(CLI_EXIT_ERROR, "the cluster rejected the removal: %s",
-                     cli_error_text(client, &x->flags.arena));
-        }
-        sleep(1);
-    }
-}
 
 static void host_run_leave(struct cli *x, int argc, char **argv)
 {
     struct host_node h;
-    struct buf others = BUF_INIT(SIZE_MAX), container = BUF_INIT(SIZE_MAX);
+    struct buf container = BUF_INIT(SIZE_MAX);
+    struct member_request rq = {.kind = MEMBER_LEAVE};
+    bool has_left;
     if (argc) {
         cli_refuse_usage(x, "this command takes no arguments; it applies to "
                             "the node running on this host");
     }
-    cli_begin(x, CLI_TEXT_ONLY);
-    const char *set = pflag_text(&x->flags, "statefulset");
-    const struct host_order order = {
-        .set = *set ? set : NULL, .replicas = pflag_int(&x->flags, "replicas")};
-    host_find_node(x, &h);
-    const Pb__MemberListResponse *all = host_members(x);
-    for (size_t i = 0; i < all->n_members; i++) {
-        const Pb__Member *m = all->members[i];
-        if (m->id != h.id && m->n_clienturls) {
-            buf_printf(&others, "%s%s", others.size ? "," : "",
-                       m->clienturls[0]);
-        }
-    }
-    if (others.size == 0) {
-        cli_exit(CLI_EXIT_ERROR, "%s", only_node);
-    }
-    host_move_leader(x, &h, all, &order);
-    host_wait_for_turn(x, &h, all, &order);
+    cli_begin_local(x, CLI_TEXT_ONLY);
+    snprintf(rq.set, sizeof rq.set, "%s", pflag_text(&x->flags, "statefulset"));
+    rq.replicas = pflag_int(&x->flags, "replicas");
+    host_find_process(x, &h);
     container_id(&container);
     host_put(x, &h, CONTAINER_LEAVING, buf_slice(&container));
-    host_remove(x, &h, buf_text(&others));
-    host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
+    const char *why = host_ask(x, &h, &rq, &has_left);
+    if (has_left) {
+        host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
+    }
     unlink(host_path(x, &h, CONTAINER_LEAVING));
+    buf_release(&container);
+    if (!has_left) {
+        cli_exit(CLI_EXIT_ERROR, "%s", why);
+    }
     puts("This node has left the cluster. You can now remove its container or "
          "disable its service.");
-    buf_release(&others);
-    buf_release(&container);
 }
 
 /* ---- has-left: for the start scripts ---- */
@@ -296,6 +269,9 @@ static const struct pflag recover_flags[] = {
     {"join", PFLAG_BOOL, "false",
      "abandon this node's separate cluster and join the cluster of the other "
      "hosts"},
+    {"lost", PFLAG_STRING, "",
+     "the member on which an earlier recovery has begun, if it is permanently "
+     "lost too"},
     {"yes", PFLAG_BOOL, "false",
      "apply the change instead of only describing it"},
     {0}};

@@ -1,17 +1,12 @@
 /*
- * A member that was removed from its cluster logs that and stops. Otherwise it
- * would start elections and serve stale data. First it sends the entry of the
- * removal to the remaining voters, until a majority has it: see committed.c.
+ * A member that was removed sends the entry of its removal to the remaining
+ * voters until a majority has it, because they may need its vote until then:
+ * see committed.c.
  */
 #include <stdlib.h>
 
-#include "base/log.h"
-#include "departure.h"
-#include "server/aside/aside.h"
+#include "executor.h"
 #include "server/history/history.h"
-#include "server/leadership/stop.h"
-#include "server/member/node.h"
-#include "server/member/state.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
 
@@ -26,33 +21,14 @@ enum {
 struct node_removal {
     struct timer *timer;
     uint64_t since_ms;
-    bool is_confirmed; /* see node_removal_confirmed() */
+    bool is_confirmed; /* see node_removal_confirm() */
+    bool is_settled;
     struct node_removal_peer {
         struct node *node;
         uint64_t id;
         bool is_informing, is_informed;
     } peers[MEMBERS_MAX];
 };
-
-void node_removed(struct node *n, bool is_left_behind)
-{
-    if (n->stopping) {
-        return;
-    }
-    log_warn("server error",
-             LOG_STR("error", "the member has been permanently removed from "
-                              "the cluster"));
-    log_warn("data-dir used by this member must be removed",
-             LOG_STR("data-dir", n->config->data_dir));
-    /* With --initial-cluster-state=auto the next start moves the data aside. */
-    node_aside_record(n, is_left_behind);
-    n->state.is_left_behind = is_left_behind;
-    node_state_enter(n, LIFECYCLE_REMOVED);
-    n->exit_status = 0;
-    node_stop_clients(n);
-}
-
-/* ---- sending the removal to the other members ---- */
 
 static void removed_on_answer(void *ctx, int err, int status,
                               const char *cluster_id, struct slice body)
@@ -110,12 +86,9 @@ static void removed_poll(void *ctx)
      * majority, so a member that hears a leader waits for a confirmation. A
      * member that cannot campaign never forgets its last leader. */
     bool has_entry = members_is_removed(&n->members, n->id);
-    if (!has_entry && !r->is_confirmed) {
-        node_stranded_ask(n);
-        if (raft_hears_leader(replica_raft(n->replica))) {
-            removed_cancel(n);
-            return;
-        }
+    if (!has_entry && !r->is_confirmed && replica_hears_leader(n->replica)) {
+        removed_cancel(n);
+        return;
     }
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
@@ -137,10 +110,19 @@ static void removed_poll(void *ctx)
     bool is_known =
         knowing >= voters / 2 + (voters > 0) || (!has_entry && r->is_confirmed);
     /* The last good store may be the one that is being sent. */
-    if (n->snapshots.sending == 0 &&
-        (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known))) {
-        node_removed(n, false);
-    }
+    r->is_settled =
+        n->snapshots.sending == 0 &&
+        (waited_ms >= WAIT_MS_MAX || (waited_ms >= WAIT_MS && is_known));
+}
+
+enum member_removal node_removal_state(const struct node *n)
+{
+    const struct node_removal *r = n->removal;
+    return r == NULL       ? MEMBER_NOT_REMOVED
+           : r->is_settled ? MEMBER_REMOVAL_SETTLED
+           : r->is_confirmed || members_is_removed(&n->members, n->id)
+               ? MEMBER_REMOVAL_CONFIRMED
+               : MEMBER_REMOVAL_REPORTED;
 }
 
 void node_removed_soon(struct node *n)
@@ -153,7 +135,7 @@ void node_removed_soon(struct node *n)
     }
 }
 
-void node_removal_confirmed(struct node *n)
+void node_removal_confirm(struct node *n)
 {
     node_removed_soon(n);
     n->removal->is_confirmed = true;
@@ -171,9 +153,11 @@ void node_removal_reported(void *ctx, const char *history_text)
             ? !history_differs(&n->state.history, &other)
             : other.id && other.id == node_history_id(n)) {
         node_removed_soon(n);
+        node_lifecycle_told(n, MEMBER_TOLD_REMOVED);
     } else if (history_differs(&n->state.history, &other)) {
-        node_stranded_rejected(n);
+        node_lifecycle_told(n, MEMBER_TOLD_HISTORY_ENDED);
     } else {
-        node_removed(n, other.id != 0);
+        node_lifecycle_told(n, other.id ? MEMBER_TOLD_LEFT_BEHIND
+                                        : MEMBER_TOLD_REMOVED_BY_ETCD);
     }
 }

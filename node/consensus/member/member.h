@@ -1,0 +1,156 @@
+/*
+ * Decides what a running member does about its membership and its data, and
+ * whether it grants an operator's request. README.md lists all decisions.
+ *
+ * Pure: server/neighbours/observe.c collects the reports, and
+ * server/lifecycle/execute.c builds the view and executes the decision. It then
+ * decides again, until the action is MEMBER_WAIT.
+ */
+#ifndef MEMBER_MEMBER_H
+#define MEMBER_MEMBER_H
+
+#include "lifecycle/lifecycle.h"
+
+/* The result of the last request to a host. */
+enum member_contact {
+    MEMBER_UNKNOWN,  /* there is no recent result */
+    MEMBER_SILENT,   /* the request has failed */
+    MEMBER_OPAQUE,   /* it runs a program without reports, such as etcd */
+    MEMBER_REPORTED, /* `report` is recent */
+};
+
+/* Another host, by its peer URL: an expected one, or that of a member. */
+struct member_host {
+    const char *name;
+    uint64_t listed_id; /* the member that is listed there; 0: none */
+    bool is_expected;   /* it is in --initial-cluster or --standby-of */
+    bool is_own_site;   /* it is only in --initial-cluster */
+    enum member_contact contact;
+    bool has_result;        /* a request has ended, however long ago */
+    uint32_t failure_count; /* consecutive ones, since the operator's request */
+    /* The last report; its state is FORMATION_SILENT after a failure. */
+    struct formation_report report;
+    /* The report has the end of its log. Unlike report.has_log_end, this also
+     * holds for an older version, which was asked for it separately. */
+    bool has_log_end;
+};
+
+enum member_request_kind { MEMBER_NO_REQUEST, MEMBER_RECOVER, MEMBER_LEAVE };
+enum { MEMBER_NAME_SIZE = 256 };
+
+/* A command of the operator on this host. */
+struct member_request {
+    enum member_request_kind kind;
+    uint64_t id;       /* the response repeats it */
+    bool is_confirmed; /* RECOVER: without this, it only gets the verdict */
+    /* RECOVER: the name or ID of a member that has begun a recovery, and that
+     * the operator declares lost; "": none. */
+    char lost[MEMBER_NAME_SIZE];
+    /* LEAVE: the StatefulSet that is being reduced to `replicas` pods; "":
+     * none. */
+    char set[MEMBER_NAME_SIZE];
+    int64_t replicas;
+};
+
+/* A request is a file in the data directory, which the node reads when it gets
+ * SIGURG. So it needs no login, for which there may be no leader. The response
+ * is another file: "ID 0\n" if granted or "ID 1\n" if not, and then a text. */
+#define MEMBER_REQUEST_FILE "request"
+#define MEMBER_RESPONSE_FILE "response"
+void member_request_encode(const struct member_request *r, struct buf *out);
+int member_request_decode(struct slice json, /* ERR_INVALID */
+                          struct member_request *ret);
+
+/* What is known of this member's removal. */
+enum member_removal {
+    MEMBER_NOT_REMOVED,
+    MEMBER_REMOVAL_REPORTED,  /* by a peer that may be on another branch */
+    MEMBER_REMOVAL_CONFIRMED, /* by the log, or by a member with a leader */
+    MEMBER_REMOVAL_SETTLED,   /* the others no longer need this member */
+};
+
+/* What a peer has just said in rejecting this member's connection. */
+enum member_told {
+    MEMBER_TOLD_NOTHING,
+    MEMBER_TOLD_REMOVED,         /* by a peer of the same history */
+    MEMBER_TOLD_REMOVED_BY_ETCD, /* by a peer that has no history ID */
+    MEMBER_TOLD_HISTORY_ENDED,   /* by a peer of another history */
+    /* The peer has a history ID and this member has none to compare. */
+    MEMBER_TOLD_LEFT_BEHIND,
+};
+
+struct member_view {
+    const struct lifecycle *state;
+    /* Its `survivor` is this member while it asks the others to agree. */
+    const struct formation_report *own;
+    const struct member_host *hosts;
+    uint32_t host_count;
+
+    bool has_joined; /* it has applied the entry that publishes its name */
+    bool is_leader;
+    uint64_t leaderless_ms; /* 0: it knows a leader, which may be silent */
+    bool has_flushed;       /* its store is on disk */
+    bool has_compared;      /* its former data, with the cluster's */
+    /* Raft has found that the log lacks entries that it has acknowledged. */
+    bool has_lost_entries;
+    /* Raft has found that this leader's branch replaces the log; 0: none. */
+    uint64_t superseded_by, superseded_term;
+    enum member_removal removal;
+    enum member_told told;
+    /* No membership change of this member is under way, or has just failed. */
+    bool may_propose;
+    uint32_t proposal_count; /* since the start */
+
+    struct member_request request;
+    uint64_t request_ms; /* how long it has waited */
+    /* For the verdict on a standby: how old its copy is, as a sentence. */
+    const char *copy_age;
+    /* The report of a member that asks this one to agree to its recovery; NULL:
+     * none. Its operator has declared the member `claim_lost` lost. */
+    const struct formation_report *claim;
+    uint64_t claim_lost;
+};
+
+enum member_action {
+    MEMBER_WAIT,
+    /* These give up the member's data. */
+    MEMBER_STOP_REMOVED,
+    MEMBER_STOP_LEFT_BEHIND,
+    MEMBER_REPLACE_SELF, /* restart, and have the cluster replace it */
+    MEMBER_SUPERSEDE,    /* restart with an empty log, as the same member */
+    MEMBER_YIELD,        /* restart, and join the cluster of `host` */
+    /* Recoveries. */
+    MEMBER_CLAIM,  /* ask the others to agree; `id`: as view.claim_lost */
+    MEMBER_PLEDGE, /* store `id` as the survivor; 0 releases the pledge */
+    MEMBER_FORCE,  /* restart as a new history */
+    MEMBER_FOLLOW, /* keep the data, and continue in the history of `host` */
+    MEMBER_REJECT_RECOVERY, /* never believe the history `id` */
+    /* Membership. */
+    MEMBER_CONFIRM_REMOVAL,
+    MEMBER_PROMOTE,     /* request the promotion of the member `id` */
+    MEMBER_FINISH_JOIN, /* delete the former log, and enter LIFECYCLE_NORMAL */
+    MEMBER_TRANSFER,    /* make `id` the leader */
+    MEMBER_REMOVE,      /* propose the removal of the member `id` */
+    /* These end the request, with `text`. MEMBER_FORCE also grants it. */
+    MEMBER_GRANT,
+    MEMBER_REFUSE,
+};
+
+struct member_decision {
+    enum member_action action;
+    uint64_t id;
+    /* The host whose recent report is the evidence; NULL: none is needed. */
+    const struct member_host *host;
+    /* A rule lacks evidence, so the hosts must be asked, whatever the action.
+     */
+    bool needs_reports;
+    struct buf text; /* for the operator; the caller releases it */
+};
+
+void member_decide(const struct member_view *v, struct member_decision *ret);
+
+/* How the cluster of a host that has reported relates to this member's. */
+enum formation_relation member_relation(const struct member_view *v,
+                                        const struct member_host *h);
+
+#endif

@@ -1,0 +1,56 @@
+/* An operator's request as JSON. Unknown fields are ignored. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/err.h"
+#include "base/text.h"
+#include "member.h"
+
+void member_request_encode(const struct member_request *r, struct buf *out)
+{
+    buf_printf(out,
+               "{\"command\":\"%s\",\"id\":\"%" PRIx64
+               "\",\"yes\":%s,\"replicas\":%" PRId64 ",\"lost\":",
+               r->kind == MEMBER_RECOVER ? "recover" : "leave", r->id,
+               r->is_confirmed ? "true" : "false", r->replicas);
+    text_json_string(out, slice_str(r->lost));
+    buf_append_str(out, ",\"statefulset\":");
+    text_json_string(out, slice_str(r->set));
+    buf_append_str(out, "}\n");
+}
+
+/* False: the text is too long. */
+static bool request_read_name(const json_t *root, const char *key,
+                              char ret[MEMBER_NAME_SIZE])
+{
+    const char *text = json_string_value(json_object_get(root, key));
+    return snprintf(ret, MEMBER_NAME_SIZE, "%s", text ? text : "") <
+           MEMBER_NAME_SIZE;
+}
+
+int member_request_decode(struct slice json, struct member_request *ret)
+{
+    json_t *root = json_loadb((const char *)json.data, json.size, 0, NULL);
+    char command[MEMBER_NAME_SIZE], id[MEMBER_NAME_SIZE];
+    struct member_request r = {
+        .is_confirmed = json_is_true(json_object_get(root, "yes")),
+        .replicas = json_integer_value(json_object_get(root, "replicas")),
+    };
+    if (request_read_name(root, "command", command) &&
+        request_read_name(root, "id", id) &&
+        text_parse_u64(id, 16, &r.id) == 0 &&
+        request_read_name(root, "lost", r.lost) &&
+        request_read_name(root, "statefulset", r.set)) {
+        r.kind = strcmp(command, "recover") == 0 ? MEMBER_RECOVER
+                 : strcmp(command, "leave") == 0 ? MEMBER_LEAVE
+                                                 : MEMBER_NO_REQUEST;
+    }
+    json_decref(root);
+    if (r.kind == MEMBER_NO_REQUEST) {
+        return ERR_INVALID;
+    }
+    *ret = r;
+    return 0;
+}

@@ -1,0 +1,43 @@
+/*
+ * Builds the view of a running member, and executes what member_decide()
+ * returns. Nothing else in a running member changes its phase, its history or
+ * its pledge. Loop thread only.
+ */
+#ifndef SERVER_EXECUTOR_H
+#define SERVER_EXECUTOR_H
+
+#include "member/member.h"
+#include "server/member/node.h"
+
+/* execute.c */
+void node_lifecycle_start(struct node *n);
+void node_lifecycle_stop(struct node *n);
+/* Before each pass: acts at once if Raft has found that the log is unusable. */
+void node_lifecycle_pass(struct node *n);
+void node_lifecycle_tick(struct node *n); /* every heartbeat interval */
+void node_lifecycle_told(struct node *n, enum member_told told);
+/* Handles GET PEER_HOST_PATH, whose body may be a claim. */
+void node_host_answer(struct node *n, struct slice body,
+                      struct peer_request *rq);
+
+/* removed.c */
+/* This member was removed, or a peer says so. It stops as soon as a majority of
+ * the remaining voters has the removal. */
+void node_removed_soon(struct node *n);
+/* The same after a member with a leader has reported it. */
+void node_removal_confirm(struct node *n);
+enum member_removal node_removal_state(const struct node *n);
+/* The callback `removed` of `peer`. */
+void node_removal_reported(void *node, const char *history_text);
+
+/* requests.c: see MEMBER_REQUEST_FILE. */
+/* From now on SIGURG wakes `w`; NULL: it is ignored again. */
+void node_requests_listen(struct waker *w);
+/* Reads and deletes the request. False: there is none. */
+bool node_request_take(const struct node *n, struct member_request *ret);
+void node_request_respond(const struct node *n, const struct member_request *rq,
+                          bool is_granted, struct slice text);
+/* Describes how old the copy of this standby is. The caller frees the text. */
+char *node_describe_copy_age(struct node *n);
+
+#endif
