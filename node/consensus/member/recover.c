@@ -71,7 +71,6 @@ static bool recover_accepts_claim(const struct member_view *v)
 {
     const struct formation_report *own = v->own, *claim = v->claim;
     if (!recover_is_other(v, claim) || own->has_leader ||
-        own->survivor == claim->member_id ||
         (!own->lacks_store && recover_has_more(own, claim) &&
          !HAS_BUG(MEMBER_STANDBY_IGNORED))) {
         return false;
@@ -80,7 +79,8 @@ static bool recover_accepts_claim(const struct member_view *v)
     if (own->survivor == own->member_id) {
         return recover_wins_tie(claim, own);
     }
-    return own->survivor == 0 || own->survivor == v->claim_lost;
+    return own->survivor == 0 || own->survivor == claim->member_id ||
+           own->survivor == v->claim_lost;
 }
 
 bool member_decide_pledge(const struct member_view *v,
@@ -286,6 +286,19 @@ static uint64_t recover_find_rival(const struct member_view *v)
     return HAS_BUG(MEMBER_PLEDGE_IGNORED) ? 0 : rival;
 }
 
+/* Whether the host is a standby in a history that has ended this member's. Its
+ * lineage shows that only once it has received the recovery. */
+static bool recover_has_followed(const struct member_view *v,
+                                 const struct member_host *h)
+{
+    const struct formation_report *r = &h->report;
+    return h->contact == MEMBER_REPORTED && recover_is_standby(r) &&
+           members_find(&v->own->members, r->member_id) &&
+           v->state->history.id &&
+           r->lineage.history.parent == v->state->history.id &&
+           r->lineage.history.id != v->state->rejected_history_id;
+}
+
 static bool recover_refuse_second(const struct member_view *v, struct buf *why)
 {
     uint64_t rival = recover_find_rival(v);
@@ -295,6 +308,13 @@ static bool recover_refuse_second(const struct member_view *v, struct buf *why)
                        "the cluster has already been recovered on %s, and this "
                        "node will join it",
                        h->name);
+            return true;
+        }
+        if (recover_has_followed(v, h)) {
+            buf_printf(why,
+                       "%s is following an earlier recovery; start the "
+                       "recovered node, or run this command on %s",
+                       h->name, h->name);
             return true;
         }
     }

@@ -182,29 +182,31 @@ static void execute_yield(struct node *n, const struct member_host *to)
 static void execute_claim(struct node *n, uint64_t lost)
 {
     log_warn("asking the other members to agree to a recovery on this one");
-    n->state.survivor = 0; /* that member is declared lost */
     n->observer->claims = true;
     n->observer->claim_lost = lost;
-    node_observe_ask_all(n, 0);
+    /* An earlier report may show a pledge to an earlier claim. */
+    node_observe_forget(n, true);
 }
 
-/* False: the pledge cannot be saved, and is not reported. */
-static bool execute_pledge(struct node *n, uint64_t survivor)
+/* A pledge that cannot be saved is not reported. */
+static void execute_pledge(struct node *n, uint64_t survivor)
 {
     uint64_t before = n->state.survivor;
     n->state.survivor = survivor;
-    if (node_state_save(n) != 0 && survivor) {
-        n->state.survivor = before;
-        return false;
+    if (survivor != before) {
+        if (node_state_save(n) != 0 && survivor) {
+            n->state.survivor = before;
+            return;
+        }
+        log_warn(survivor ? "agreed to a recovery on another member"
+                          : "the recovery on another member has been abandoned",
+                 LOG_ID("remote-peer-id", survivor ? survivor : before));
     }
-    log_warn(survivor ? "agreed to a recovery on another member"
-                      : "the recovery on another member has been abandoned",
-             LOG_ID("remote-peer-id", survivor ? survivor : before));
     if (survivor) {
         n->observer->claims = false;
-        node_observe_forget(n);
+        /* An earlier report of the survivor lacks this claim. */
+        node_observe_forget(n, true);
     }
-    return true;
 }
 
 static void execute_force(struct node *n, struct slice verdict)
@@ -298,7 +300,8 @@ static bool execute_action(struct node *n, const struct member_view *v,
         execute_claim(n, d->id);
         break;
     case MEMBER_PLEDGE:
-        return execute_pledge(n, d->id);
+        execute_pledge(n, d->id);
+        return false;
     case MEMBER_FORCE:
         execute_force(n, buf_slice(&d->text));
         return false;
@@ -425,7 +428,7 @@ static void execute_on_request(void *ctx)
         l->copy_age = node_describe_copy_age(n);
         n->observer->needs_log_ends = true;
     }
-    node_observe_forget(n);
+    node_observe_forget(n, false);
     execute_decide(n, &no_event);
 }
 

@@ -77,7 +77,7 @@ void node_observe_tick(struct node *n)
     if (observe_was_paused(n)) {
         n->observer->leader_doubted_ms =
             now + DOUBTED_TIMEOUTS * n->config->election_timeout_ms;
-        node_observe_forget(n);
+        node_observe_forget(n, false);
     }
     n->observer->tick_ms = now;
 }
@@ -258,18 +258,17 @@ void node_observe_ask_all(struct node *n, uint64_t age_ms)
     }
 }
 
-static void observe_cancel(struct observed *s)
-{
-    peer_fetch_cancel(s->exchange);
-    s->exchange = NULL;
-    observe_host_of(s)->contact = MEMBER_UNKNOWN;
-    observe_host_of(s)->failure_count = 0;
-}
-
-void node_observe_forget(struct node *n)
+void node_observe_forget(struct node *n, bool keeps_failures)
 {
     for (uint32_t i = 0; i < n->observer->count; i++) {
-        observe_cancel(&n->observer->slots[i]);
+        struct member_host *h = &n->observer->hosts[i];
+        struct observed *s = &n->observer->slots[i];
+        peer_fetch_cancel(s->exchange);
+        s->exchange = NULL;
+        if (!keeps_failures || h->contact != MEMBER_SILENT) {
+            h->contact = MEMBER_UNKNOWN;
+            h->failure_count = 0;
+        }
     }
 }
 
@@ -292,7 +291,7 @@ static void observe_add(struct node_observer *o, const struct member *expected,
 static void observe_drop_from(struct node_observer *o, uint32_t first)
 {
     for (; o->count > first; o->count--) {
-        observe_cancel(&o->slots[o->count - 1]);
+        peer_fetch_cancel(o->slots[o->count - 1].exchange);
         free(o->slots[o->count - 1].name);
         formation_report_release(&o->hosts[o->count - 1].report);
     }

@@ -50,8 +50,9 @@ void node_observe_update(struct node *n);
 void node_observe_ask(struct node *n, uint32_t index);
 /* The same for all hosts whose result is at least `age_ms` old. */
 void node_observe_ask_all(struct node *n, uint64_t age_ms);
-/* From now on, only the results of later requests count. */
-void node_observe_forget(struct node *n);
+/* From now on, only the results of later requests count. With `keeps_failures`,
+ * hosts that are silent stay so. */
+void node_observe_forget(struct node *n, bool keeps_failures);
 
 /* This member's report. It borrows from the node, and is not released. */
 struct formation_report node_own_report(struct node *n);
