@@ -157,8 +157,8 @@ find_gate_tools() {
 run_gate() {
     local name
     # No setting may restrict the suites, whether it comes from the environment or from make.
-    unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS
-    MAKEFLAGS=$(sed -E 's/ (CHANGED|UNIT|TARGETS|ROWS|FLIPS|SIM_RUNS)=(\\ |[^ ])*//g' <<<"$MAKEFLAGS")
+    unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS HOSTS
+    MAKEFLAGS=$(sed -E 's/ (CHANGED|UNIT|TARGETS|ROWS|FLIPS|SIM_RUNS|HOSTS)=(\\ |[^ ])*//g' <<<"$MAKEFLAGS")
     find_gate_tools >"$work/missing" &
     make -s gate-programs || exit 1
     wait
@@ -167,10 +167,10 @@ run_gate() {
         echo "0 passed, 1 failed, 0 skipped"
         exit 1
     }
-    suites=(version test tls regressions new-seeds migration e2e-gate)
+    suites=(version test tls regressions member-model new-seeds migration e2e-gate)
     lane e2e-gate
     lane version test
-    lane tls regressions new-seeds migration
+    lane tls regressions member-model new-seeds migration
     wait
     for name in "${suites[@]}"; do count "$name" strict; done
 }

@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness member-model model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
   weather migration greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -116,6 +116,12 @@ sim-coverage: $(BUILD)/life.cover
 	@tests/coverage.sh $(BUILD) $(JOBS)
 life: $(BUILD)/life.rel $(BUILD)/life.san
 	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
+# Searches all states of a model around member_decide(): make member-model HOSTS=n.
+HOSTS ?= 3
+$(BUILD)/member_model: $(patsubst %.c,$(BUILD)/bug/%.o,$(wildcard tests/member/*.c)) $(call archives,bug,member)
+	$(call link,bug,$(NODE_LIBS))
+member-model: $(BUILD)/member_model
+	@tests/member/run.sh $(BUILD) $(HOSTS)
 # Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
 $(BUILD)/witness_runs: private LDFLAGS_bug :=
 $(BUILD)/witness_runs: $(patsubst %,$(BUILD)/bug/tests/unit/raft/%.o,test_witness_runs cluster) $(call archives,bug,raft)
@@ -209,7 +215,7 @@ FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
+gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
 proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy

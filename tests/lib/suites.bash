@@ -66,6 +66,7 @@ suite_migration() {
 }
 suite_tls() { make -s tls; }
 suite_regressions() { make -s regressions; }
+suite_member-model() { make -s member-model; }
 suite_new-seeds() {
     local kind
     use_huge_pages

@@ -1,0 +1,199 @@
+/* The rules. They use what is really so in the model, not what a host has seen.
+ */
+#include <string.h>
+
+#include "model.h"
+
+/* Enough for a claim, the pledges and the decision. */
+enum { ROUNDS = 4 };
+
+void checks_note_state(struct world *w)
+{
+    EACH_NUMBER(i) {
+        struct host *h = &w->hosts[i];
+        /* The old cluster works again only if a host that the operator has
+         * declared lost is running. */
+        bool is_released =
+            !h->data.exists || (h->data.survivor && model_has_leader(w, i));
+        EACH_NUMBER(k) {
+            if (h->request && !model_is_linked(w, i, k)) {
+                h->missed |= BIT(k);
+            }
+            if (is_released) {
+                w->hosts[k].agreed &= ~BIT(i);
+            }
+        }
+    }
+}
+
+/* The history from which the host has recovered, or is about to. */
+static uint8_t checks_ended_history(const struct world *w, uint32_t host)
+{
+    const struct host *h = &w->hosts[host];
+    return h->recovers ? h->data.history : w->histories[h->data.history].parent;
+}
+
+static void checks_force(struct world *w, uint32_t host)
+{
+    struct host *h = &w->hosts[host];
+    uint8_t removed = w->histories[h->data.branch].removed, present = 0;
+    EACH_NUMBER(i) {
+        const struct data *other = &w->hosts[i].data;
+        if (h->missed & BIT(i) || removed & BIT(i) || !other->exists) {
+            continue;
+        }
+        present |= BIT(i);
+        if (other->history == h->data.history &&
+            other->branch == h->data.branch && other->length > h->data.length) {
+            model_fail("recovers although a running host has newer data", host);
+        }
+    }
+    EACH_NUMBER(i) {
+        if (i != host && w->hosts[i].agreed & present &&
+            checks_ended_history(w, i) == h->data.history &&
+            h->declared_lost != i + 1 &&
+            !(w->declared_lost & (BIT(i) | BIT(host)))) {
+            model_fail("begins a second recovery", host);
+        }
+    }
+    if (model_has_leader(w, host)) {
+        model_fail("recovers a cluster that has a leader", host);
+    }
+    h->agreed = 0;
+    EACH_NUMBER(i) {
+        bool is_peer = w->hosts[i].data.history == h->data.history;
+        h->agreed |= is_peer ? present & BIT(i) : 0;
+    }
+}
+
+/* A copy may be given up after a removal, or for a recovered history that has
+ * no place for it, or lacks some of its entries. */
+static void checks_give_up(const struct world *w, uint32_t host,
+                           const struct member_decision *d)
+{
+    const struct data *own = &w->hosts[host].data;
+    if (w->histories[own->history].removed & BIT(host)) {
+        return;
+    }
+    const struct data *theirs =
+        d->host ? &w->hosts[d->host->report.member_id - 1].data : own;
+    if (w->history_count == 1) {
+        model_fail("gives up its data without a recovery", host);
+    }
+    const struct history_state *h = &w->histories[theirs->history];
+    if (theirs->exists && h->standbys & BIT(host) &&
+        h->parent_branch == own->branch && h->parent_length >= own->length) {
+        model_fail("gives up a copy that the recovered cluster continues",
+                   host);
+    }
+}
+
+void checks_action(struct world *w, uint32_t host,
+                   const struct member_decision *d)
+{
+    uint8_t lost = w->hosts[host].declared_lost;
+    if (d->action == MEMBER_CLAIM && lost && d->id == lost) {
+        w->declared_lost |= BIT(lost - 1);
+    } else if (d->action == MEMBER_FORCE) {
+        checks_force(w, host);
+    } else if (d->action == MEMBER_STOP_REMOVED ||
+               d->action == MEMBER_STOP_LEFT_BEHIND ||
+               d->action == MEMBER_SUPERSEDE) {
+        checks_give_up(w, host, d);
+    }
+}
+
+/* ---- when the faults have ended ---- */
+
+/* The hosts in `lost` never run again. */
+static void checks_settle(struct world *w, uint8_t lost)
+{
+    struct world before;
+    do {
+        before = *w;
+        EACH_NUMBER(i) {
+            if (!(lost & BIT(i))) {
+                model_start(w, i);
+                model_catch_up(w, i);
+                model_look(w, i);
+                checks_note_state(w);
+            }
+        }
+    } while (memcmp(&before, w, sizeof before) != 0);
+}
+
+/* Runs cofre-recover --yes, and again with --lost if it says so. */
+static bool checks_recover(struct world *w, uint32_t host, uint8_t lost)
+{
+    model_refusal[0] = '\0';
+    model_begin_request(w, host, MEMBER_RECOVER, lost);
+    checks_note_state(w);
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        EACH_NUMBER(i) {
+            if (w->hosts[host].request) {
+                model_ask(w, host, i, round == ROUNDS - 1);
+            }
+        }
+    }
+    const char *option = strstr(model_refusal, "--lost h");
+    return w->hosts[host].recovers ||
+           (option && !lost &&
+            checks_recover(w, host,
+                           (uint8_t)(option[strlen("--lost h")] - '0')));
+}
+
+static bool checks_is_member(const struct world *w, uint32_t host)
+{
+    const struct host *h = &w->hosts[host];
+    return h->runs && h->data.exists &&
+           !((w->histories[h->data.history].removed |
+              w->histories[h->data.branch].removed) &
+             BIT(host));
+}
+
+/* Hosts without data join whichever cluster has a leader. */
+static void checks_remedy_without(struct world w, uint8_t lost)
+{
+    bool has_leader = false, has_data = false;
+    memset(w.cut, 0, sizeof w.cut);
+    checks_settle(&w, lost);
+    EACH_NUMBER(i) {
+        has_data |= checks_is_member(&w, i);
+        has_leader |= model_has_leader(&w, i);
+    }
+    EACH_NUMBER(i) {
+        if (!has_leader && checks_is_member(&w, i)) {
+            has_leader = checks_recover(&w, i, NOBODY);
+        }
+    }
+    if (has_data && !has_leader) {
+        model_fail("has no leader, and no host may recover", HOSTS_MAX);
+    }
+    checks_settle(&w, lost);
+    EACH_NUMBER(i) {
+        EACH_NUMBER(k) {
+            if (checks_is_member(&w, i) && model_has_leader(&w, k) &&
+                w.hosts[i].data.history != w.hosts[k].data.history &&
+                !model_reports_conflict(&w, i, k) &&
+                !model_reports_conflict(&w, k, i)) {
+                model_fail("stays in another history, and nobody reports it",
+                           i);
+            }
+        }
+    }
+}
+
+void checks_remedy(const struct world *w)
+{
+    uint8_t down = 0;
+    EACH_NUMBER(i) {
+        if (w->hosts[i].request) {
+            return;
+        }
+        down |= w->hosts[i].runs ? 0 : BIT(i);
+    }
+    checks_remedy_without(*w, 0);
+    if (down) {
+        checks_remedy_without(*w, down);
+    }
+}

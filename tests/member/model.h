@@ -1,0 +1,100 @@
+/*
+ * A small model of hosts, disks and links around the real member_decide().
+ * search.c visits every reachable state; README.md describes what it checks.
+ */
+#ifndef MEMBER_MODEL_H
+#define MEMBER_MODEL_H
+
+#include "member/member.h"
+
+enum {
+    HOSTS_MAX = 5,
+    /* The first, one for each command, and one for the final remedy. */
+    HISTORIES_MAX = 4,
+    NOBODY = 0, /* Host i is the member i + 1. */
+};
+
+#define BIT(host) (1u << (host))
+#define EACH_NUMBER(i) for (uint32_t i = 0; i < layout.host_count; i++)
+
+/* The voters come first, and then the standbys. */
+struct layout {
+    uint32_t host_count, voter_count;
+    bool has_witness;
+};
+extern struct layout layout;
+
+/* What a host reports. All structs of the state consist of bytes, so that they
+ * have no padding, and can be hashed. */
+struct data {
+    uint8_t exists;
+    uint8_t history;
+    uint8_t branch; /* the history whose entries its log ends with */
+    uint8_t length; /* of the log */
+    uint8_t survivor;
+};
+
+struct sighting {
+    uint8_t contact; /* enum member_contact */
+    uint8_t has_leader;
+    struct data data;
+};
+
+struct host {
+    uint8_t runs;
+    struct data data;
+    uint8_t recovers, removal, rejected_history;
+    /* The command that is running. */
+    uint8_t request, declared_lost, claims, claim_lost;
+    struct sighting seen[HOSTS_MAX];
+    /* For the checks: the hosts that were down or cut off at some time during
+     * the command, and those that took part in this host's recovery. */
+    uint8_t missed, agreed;
+};
+
+struct history_state {
+    uint8_t voters, standbys, removed; /* sets of hosts */
+    /* The history and the log that the survivor had. */
+    uint8_t parent, parent_branch, parent_length;
+};
+
+struct world {
+    struct host hosts[HOSTS_MAX];
+    struct history_state histories[HISTORIES_MAX];
+    uint8_t history_count;
+    uint8_t cut[HOSTS_MAX]; /* the hosts that each cannot reach */
+    uint8_t is_witness_revoked;
+    uint8_t
+        declared_lost; /* the hosts that a claim with --lost has overruled */
+    uint8_t faults_left, commands_left;
+};
+
+/* hosts.c: the steps of the hosts. */
+bool model_is_linked(const struct world *w, uint32_t a, uint32_t b);
+bool model_has_leader(const struct world *w, uint32_t host);
+void model_stop(struct world *w, uint32_t host);
+void model_start(struct world *w, uint32_t host);
+void model_begin_request(struct world *w, uint32_t host,
+                         enum member_request_kind kind, uint8_t declared_lost);
+void model_end_request(struct world *w, uint32_t host);
+/* A host with a request asks another one, and decides. `is_late`: the request
+ * has waited long enough to be refused. */
+void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late);
+/* A host without a request asks all others, and decides. */
+void model_look(struct world *w, uint32_t host);
+/* The leader sends its log to the host. */
+void model_catch_up(struct world *w, uint32_t host);
+/* Whether the host reports the other one as a separate cluster. */
+bool model_reports_conflict(struct world *w, uint32_t host, uint32_t other);
+extern char model_refusal[512]; /* the text of the last one */
+
+/* checks.c */
+void checks_action(struct world *w, uint32_t host,
+                   const struct member_decision *d);
+void checks_note_state(struct world *w); /* after each step */
+void checks_remedy(const struct world *w);
+
+/* search.c: prints the steps that have led here, and exits. */
+_Noreturn void model_fail(const char *text, uint32_t host);
+
+#endif
