@@ -429,7 +429,7 @@ void findings_check_availability(struct findings *f)
     const struct findings_witness w = findings_witness_of(v);
     /* A witness stays beside an odd number of voters until all respond. */
     bool has_witness = v->own->witness_id;
-    uint32_t quorum = (w.voter_count + has_witness) / 2 + 1;
+    uint32_t quorum = members_quorum(w.voter_count + has_witness);
     uint32_t answering = 0, writing = 0, healthy = 0;
     findings_list_members(f);
     EACH_MEMBER(m, v) {

@@ -34,7 +34,7 @@ static bool replica_change_ends_majority(const struct replica *r,
         }
     }
     /* Removing the last voter fails when it is applied. */
-    return removes_voter && voters > 0 && working < voters / 2 + 1;
+    return removes_voter && voters > 0 && working < members_quorum(voters);
 }
 
 /* What a conf change means for a cluster with a witness. */
@@ -62,7 +62,7 @@ replica_witness_change(const struct replica *r, const struct member_change *c)
         w.removes_silent_voter |= is_removed && all[i].is_silent;
     }
     w.has_silent_voter = silent > 0;
-    w.has_majority = voters - silent >= (voters + 1) / 2 + 1;
+    w.has_majority = voters - silent >= members_quorum(voters + 1);
     return w;
 }
 

@@ -55,6 +55,11 @@ void members_release(struct members *ms);
 struct member *members_find(const struct members *ms, uint64_t id);
 bool members_is_removed(const struct members *ms, uint64_t id);
 uint32_t members_count_standbys(const struct members *ms);
+/* The smallest majority of `votes`. A witness has one; a learner has none. */
+static inline uint32_t members_quorum(uint32_t votes)
+{
+    return votes / 2 + 1;
+}
 /* Adds a copy of `m`; replaces a member of the same id. */
 void members_put(struct members *ms, const struct member *m);
 /* Removes the member and adds its id to `removed`. */

@@ -122,7 +122,7 @@ void node_repair_choose(struct node *n, struct boot_log *log)
 static bool repair_others_have_quorum(struct node *n)
 {
     const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
-    uint32_t quorum = conf->voter_count / 2 + 1, others = 0;
+    uint32_t quorum = members_quorum(conf->voter_count), others = 0;
     bool votes = false;
     for (uint32_t i = 0; i < conf->voter_count; i++) {
         votes |= conf->voters[i] == n->id;

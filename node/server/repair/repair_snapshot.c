@@ -88,7 +88,7 @@ static void repair_snapshot_provoke(struct node *n,
         voters += !n->joined.list[i].is_learner;
     }
     /* The others must be a majority without this member's acknowledgements. */
-    if (count < voters / 2 + 1) {
+    if (count < members_quorum(voters)) {
         return;
     }
     log_info("the other members send a snapshot only to a follower that is far "
