@@ -17,6 +17,7 @@ struct change {
     struct member_change change;
     struct member learner; /* replacement: the learner to add */
     struct replica_read read;
+    struct replica_promotion promotion;
     struct replica_proposal proposal;
     struct apply_out out;
     void (*done)(void *ctx, int err);
@@ -85,12 +86,24 @@ static int check_promotion(struct api *a, const struct member_change *c)
     return err ? err : api_check_strict(a, c);
 }
 
+static void api_reconfig_confirmed(struct replica_promotion *p, int err)
+{
+    struct change *c = container_of(p, struct change, promotion);
+    if (err) {
+        change_end(c, err);
+    } else {
+        api_propose_change(c->api, &c->change, &c->proposal);
+    }
+}
+
 static void api_reconfig_promote(struct change *c, int err)
 {
     if (err) {
         change_end(c, err);
     } else {
-        api_propose_change(c->api, &c->change, &c->proposal);
+        c->promotion.learner = c->change.member.id;
+        c->promotion.done = api_reconfig_confirmed;
+        replica_confirm_promotion(c->api->config.replica, &c->promotion);
     }
 }
 

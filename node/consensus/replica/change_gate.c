@@ -37,6 +37,20 @@ static bool replica_change_ends_majority(const struct replica *r,
     return removes_voter && voters > 0 && working < members_quorum(voters);
 }
 
+/* A promotion may wait behind another change, and outlast its evidence. */
+static bool replica_change_promotes_failed(const struct replica *r,
+                                           const struct member_change *c)
+{
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count = raft_get_progress(r->raft, all, MEMBERS_MAX);
+    for (uint32_t i = 0; c->promote && i < count; i++) {
+        if (all[i].id == c->member.id && all[i].is_learner) {
+            return all[i].is_silent || all[i].is_stalled;
+        }
+    }
+    return false;
+}
+
 /* What a conf change means for a cluster with a witness. */
 struct witness_change {
     bool changes_voters;
@@ -87,7 +101,11 @@ bool replica_change_waits(struct replica *r, const struct bytes *data)
     struct witness_change w = replica_witness_change(r, &c);
     bool ends_majority =
         r->config.is_strict && replica_change_ends_majority(r, &c);
+    bool promotes_failed = replica_change_promotes_failed(r, &c);
     member_release(&c.member);
+    if (promotes_failed) {
+        return true;
+    }
     if (raft_conf(r->raft)->witness == 0) {
         return is_pending || ends_majority;
     }

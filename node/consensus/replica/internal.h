@@ -72,6 +72,7 @@ struct replica {
     struct list held_proposals; /* wait for a leader */
     struct list held_changes;   /* wait for replica_change_waits() */
     uint64_t held_bytes;
+    struct list promotions; /* struct replica_promotion */
     /* See replica_proposals_snapshot_installed(). */
     struct replica_read barrier_read;
     uint64_t barrier_ms;   /* start of barrier_read; 0: it is not running */
@@ -111,6 +112,9 @@ void replica_window_advance(struct replica *r,
 /* Whether this leader cannot accept the conf change `data` yet. */
 bool replica_change_waits(struct replica *r, const struct bytes *data);
 bool replica_awaits_own_removal(const struct replica *r);
+
+/* promotion.c: ends the waits whose evidence has arrived, or is overdue. */
+void replica_promotions_serve(struct replica *r);
 
 /* held.c */
 /* Passes another member's MSG_PROP to Raft, now or when it can be accepted.

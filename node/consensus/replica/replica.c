@@ -33,6 +33,7 @@ int replica_new(const struct replica_config *config,
     list_init(&r->persists);
     list_init(&r->held_changes);
     list_init(&r->held_proposals);
+    list_init(&r->promotions);
     /* Responses to requests from before a restart must not match new ones. */
     r->next_request = config->raft.seed << 20;
     raft_get_status(r->raft, &r->status);
@@ -95,6 +96,7 @@ void replica_free(struct replica *r)
 void replica_stop(struct replica *r)
 {
     r->stopping = true;
+    replica_promotions_serve(r);
     replica_proposals_close(r);
     replica_held_release(r);
     replica_reads_fail(r, ERR_CLOSED);
@@ -351,6 +353,7 @@ void replica_pass(struct replica *r, uint64_t now_ms)
         raft_pause_apply(r->raft,
                          !r->callbacks.may_apply(r->callbacks.ctx, true));
     }
+    replica_promotions_serve(r);
     replica_held_release(r);
     replica_reads_begin(r);
     /* A new leader gets the waiting proposals in the pass that finds it. */

@@ -227,6 +227,19 @@ struct replica_read {
     replica_may_pass *may_pass;
 };
 
+struct replica_promotion {
+    uint64_t learner;
+    /* 0: the promotion may be proposed now; ERR_AGAIN: the evidence is missing,
+     * or this member does not lead; ERR_NOT_FOUND: there is no such member;
+     * ERR_CLOSED: the member stops. */
+    void (*done)(struct replica_promotion *p, int err);
+    /* Private to replica: */
+    struct list link;
+    uint64_t term, deadline_ms;
+    struct raft_progress before[MEMBERS_MAX];
+    uint32_t before_count;
+};
+
 struct replica_callbacks {
     /* Writes the hard state and entries of `ready` to the log; returns the
      * sequence number that replica_persisted() will report. */
@@ -325,6 +338,13 @@ void replica_read(struct replica *r, struct replica_read *rd);
 void replica_read_early(struct replica *r, struct replica_read *rd,
                         replica_may_pass *may_pass);
 void replica_read_cancel(struct replica *r, struct replica_read *rd);
+
+/* Proposes an entry without any effect, which every member has to sync. All
+ * versions of cofre and etcd accept it. It may be lost without notice. */
+void replica_probe(struct replica *r);
+/* On the leader: waits, for at most half the request timeout, until the learner
+ * and a quorum of the future voters have synced a further entry. */
+void replica_confirm_promotion(struct replica *r, struct replica_promotion *p);
 
 /* Asks the leader to transfer leadership to `to`. */
 void replica_transfer(struct replica *r, uint64_t to);

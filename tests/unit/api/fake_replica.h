@@ -110,6 +110,10 @@ void replica_read_cancel(struct replica *r, struct replica_read *rd)
 {
     list_remove(&rd->link);
 }
+void replica_confirm_promotion(struct replica *r, struct replica_promotion *p)
+{
+    p->done(p, fake.promotion_err);
+}
 void replica_move_leader(struct replica *r, uint64_t to)
 {
 }

@@ -69,6 +69,7 @@ static struct {
     bool applying;
     struct raft_progress progress[8];
     uint32_t progress_count;
+    int promotion_err; /* the result of replica_confirm_promotion() */
     uint64_t promoting;
     void (*promote_done)(void *ctx, int err);
     const char *cluster_version; /* NULL: not determined yet */

@@ -129,6 +129,10 @@ static void promote_on_the_leader(void **state)
     confirm_reads(0);
     refused(&c, 9, in_sync);
     fake.progress[1].match = 90;
+    fake.promotion_err = ERR_AGAIN;
+    begin_promote(&c, 8);
+    refused(&c, 9, in_sync);
+    fake.promotion_err = 0;
     begin_promote(&c, 8);
     fake.members.list[1].is_learner = false;
     conclude(0, 8, ",\"peerURLs\":null,\"isPromote\":true}");

@@ -110,6 +110,81 @@ static void a_removal_waits_until_a_majority_outlasts_it(void **state)
     check_removal_beside_failed_voter(true, 1); /* a new leader */
 }
 
+enum { LEARNER = 4, UNDECIDED = 1 };
+static struct replica_promotion promotion;
+static int promotion_err;
+
+static void on_promotion(struct replica_promotion *p, int err)
+{
+    promotion_err = err;
+}
+
+/* All members have the whole log when the promotion begins. */
+static void begin_promotion(uint64_t witness)
+{
+    struct raft_conf_state conf;
+    start(3);
+    replica_conf_applied(rig.r, RAFT_CONF_ADD_LEARNER, LEARNER, &conf);
+    while (replica_status(rig.r)->role == RAFT_FOLLOWER) {
+        tick(1);
+    }
+    respond(OTHER, RAFT_MSG_PRE_VOTE_RESP, 2);
+    respond(OTHER, RAFT_MSG_VOTE_RESP, 2);
+    for (uint64_t id = OTHER; id <= LEARNER; id++) {
+        respond(id, RAFT_MSG_APP_RESP, 2);
+    }
+    replica_witness_applied(rig.r, witness);
+    promotion_err = UNDECIDED;
+    promotion =
+        (struct replica_promotion){.learner = LEARNER, .done = on_promotion};
+    replica_confirm_promotion(rig.r, &promotion);
+    pass();
+}
+
+static void a_promotion_needs_syncs_of_the_learner_and_a_quorum(void **state)
+{
+    for (uint64_t witness = 0; witness < 10; witness += 9) {
+        begin_promotion(witness);
+        respond(LEARNER, RAFT_MSG_APP_RESP, 2);
+        assert_int_equal(promotion_err, UNDECIDED);
+        respond(OTHER, RAFT_MSG_APP_RESP, 2);
+        assert_int_equal(promotion_err, witness ? UNDECIDED : 0);
+        finish();
+        assert_int_equal(promotion_err, witness ? ERR_CLOSED : 0);
+    }
+}
+
+/* The learner is cut off, or its disk hangs. */
+static void check_promotion_of_failed_learner(bool has_heartbeats, int ticks)
+{
+    begin_promotion(0);
+    for (int i = 0; i < ticks; i++) {
+        assert_int_equal(promotion_err, UNDECIDED);
+        respond(OTHER, RAFT_MSG_APP_RESP, 2);
+        respond(THIRD, RAFT_MSG_APP_RESP, 2);
+        respond(has_heartbeats ? LEARNER : OTHER, RAFT_MSG_HEARTBEAT_RESP, 2);
+        tick(1);
+    }
+    assert_int_equal(promotion_err, ERR_AGAIN);
+    /* A change that was confirmed before the failure is not appended either. */
+    uint64_t last_index = replica_status(rig.r)->last_index;
+    struct asked a = {.base = {.id = 80,
+                               .data = proto_conf_change(
+                                   80, RAFT_CONF_ADD_NODE, LEARNER,
+                                   slice_str("{\"id\":4,\"isPromote\":true}")),
+                               .type = RAFT_ENTRY_CONF_CHANGE,
+                               .done = asked_done}};
+    replica_propose(rig.r, &a.base);
+    assert_int_equal(replica_status(rig.r)->last_index, last_index);
+    finish();
+}
+
+static void a_learner_that_does_not_sync_is_not_promoted(void **state)
+{
+    check_promotion_of_failed_learner(false, 10);
+    check_promotion_of_failed_learner(true, TIMEOUT_MS / 2 / TICK_MS);
+}
+
 /* OTHER appends the removal of a member and fails, and the witness elects SELF.
  * Returns whether SELF then begins to commit with the witness. */
 static bool records_after_inheriting_removal(uint64_t removed)
@@ -158,6 +233,8 @@ int main(void)
         cmocka_unit_test(a_conf_change_that_came_too_early_waits),
         cmocka_unit_test(a_forwarded_conf_change_waits_too),
         cmocka_unit_test(a_removal_waits_until_a_majority_outlasts_it),
+        cmocka_unit_test(a_promotion_needs_syncs_of_the_learner_and_a_quorum),
+        cmocka_unit_test(a_learner_that_does_not_sync_is_not_promoted),
         cmocka_unit_test(a_leader_commits_no_own_removal_with_the_witness),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
