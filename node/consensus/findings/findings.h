@@ -107,6 +107,13 @@ enum { FINDINGS_WITNESS_WAIT_S = 30 };
 Pbf__ListResponse *findings_compute(const struct survey_view *view,
                                     uint64_t witness_wait_s,
                                     struct arena *arena);
+/* The verdict of `member ok-to-stop`, in `arena`. `list` is the result for
+ * `view`, whose reports must be newer than the request. While the verdict is
+ * pending, the caller sees to it that the log reaches its probe_index. */
+Pbf__StopVerdict *findings_judge_stop(const struct survey_view *view,
+                                      const Pbf__ListResponse *list,
+                                      const Pbf__StopCheck *check,
+                                      struct arena *arena);
 /* FINDING_KINDS: a later version has made the finding. */
 enum finding_kind finding_kind_of(const Pbf__Finding *f);
 /* Whether the witness is waited for, also beyond FINDINGS_WITNESS_WAIT_S. */

@@ -256,6 +256,25 @@ static void report_put_stalled(struct node *n, Pbf__Report *r,
     }
 }
 
+static void report_put_synced(struct node *n, Pbf__Report *r,
+                              struct arena *arena)
+{
+    struct raft_progress all[MEMBERS_MAX];
+    uint32_t count = replica_progress(n->replica, all, MEMBERS_MAX);
+    if (count == 0) {
+        all[count++] = (struct raft_progress){
+            .id = n->id, .match = replica_status(n->replica)->durable_index};
+    }
+    r->synced = arena_alloc(arena, count * sizeof *r->synced);
+    for (uint32_t i = 0; i < count; i++) {
+        Pbf__Synced *s = arena_alloc(arena, sizeof *s);
+        pbf__synced__init(s);
+        s->id = all[i].id;
+        s->index = all[i].match;
+        r->synced[r->n_synced++] = s;
+    }
+}
+
 /* The options of --auth-token name files, which may differ between hosts. */
 static void report_put_settings(const struct config *c, Pbf__Report *r,
                                 struct arena *arena)
@@ -381,6 +400,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
                            records->disk_bytes, arena);
     report_put_contacts(n, r, arena);
     report_put_stalled(n, r, arena);
+    report_put_synced(n, r, arena);
     /* A feature that reaches the witness replaces the last two. */
     r->witness_id = n->members.witness;
     r->uses_witness = now->uses_witness;

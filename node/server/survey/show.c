@@ -136,10 +136,27 @@ bool node_findings_tick(struct node *n, const struct survey_view *view)
 /* Computing the findings takes about as long as reading so many bytes. */
 enum { ANSWER_WORK = 16 << 10 };
 
+/* Any user may ask for a probe, which bypasses the admission of writes. */
+enum { PROBE_INTERVAL_MS = 50 };
+
 struct findings_call {
     struct grpc_call *call;
     uint64_t refresh;
+    bool checks_stop;
+    Pbf__StopCheck stop_check;
 };
+
+/* A probe may be lost, so each request repeats it until it is in the log. */
+static void findings_probe(struct node *n, uint64_t index)
+{
+    struct findings_state *s = &n->survey->findings;
+    uint64_t now_ms = loop_now_ms(n->loop);
+    if (replica_status(n->replica)->last_index < index &&
+        now_ms >= s->next_probe_ms) {
+        s->next_probe_ms = now_ms + PROBE_INTERVAL_MS;
+        replica_probe(n->replica);
+    }
+}
 
 static void findings_answer(struct api_call *c)
 {
@@ -149,7 +166,15 @@ static void findings_answer(struct api_call *c)
         return;
     }
     arena_init(&arena);
-    Pbf__ListResponse *r = findings_now(api_rpc_state(q->call), &arena);
+    struct node *n = api_rpc_state(q->call);
+    const struct survey_view *view = node_survey_view(n, 0, &arena);
+    Pbf__ListResponse *r = findings_of_view(n, view, &arena);
+    if (q->checks_stop) {
+        r->stop_verdict = findings_judge_stop(view, r, &q->stop_check, &arena);
+        if (r->stop_verdict->is_pending) {
+            findings_probe(n, r->stop_verdict->probe_index);
+        }
+    }
     r->header = api_new_header(q->call);
     grpc_reply(q->call, &r->base);
     arena_release(&arena);
@@ -173,9 +198,16 @@ static void findings_list(struct grpc_call *call, struct slice message)
     if (request) {
         struct api_call *c =
             api_call_new_with(call, sizeof(struct findings_call));
-        *(struct findings_call *)api_call_data(c) = (struct findings_call){
-            call, request->is_cached ? 0 : node_survey_refresh(n)};
-        if (request->probes_witness && n->members.witness) {
+        const Pbf__StopCheck *stop = request->stop_check;
+        struct findings_call *q = api_call_data(c);
+        *q = (struct findings_call){
+            call, request->is_cached && !stop ? 0 : node_survey_refresh(n)};
+        if (stop) {
+            q->checks_stop = true;
+            q->stop_check.probe_index = stop->probe_index;
+            q->stop_check.waited_ms = stop->waited_ms;
+        }
+        if ((request->probes_witness || stop) && n->members.witness) {
             n->host.witness_probe_ms = loop_now_ms(n->loop);
             n->survey->probe_refresh = n->survey->refresh;
         }

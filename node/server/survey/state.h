@@ -76,6 +76,7 @@ struct findings_shown {
 struct findings_state {
     /* The witness is pending since then; 0: it is not. */
     uint64_t witness_wait_ms;
+    uint64_t next_probe_ms; /* the earliest time for replica_probe() */
     struct findings_shown *shown;
     size_t shown_count;
 };

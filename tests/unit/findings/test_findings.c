@@ -563,6 +563,65 @@ static void damaged_reports_give_clean_texts(void **state)
     assert_true(decoded > 5000);
 }
 
+static const Pbf__StopVerdict *judge_stop(uint64_t index, uint64_t waited_ms)
+{
+    const Pbf__StopCheck check = {.probe_index = index, .waited_ms = waited_ms};
+    return findings_judge_stop(&c.view, findings_compute(&c.view, 0, &c.arena),
+                               &check, &c.arena);
+}
+
+static void report_synced(uint32_t from, uint32_t about, uint64_t index)
+{
+    Pbf__Report *r = &c.reports[from];
+    if (r->synced == NULL) {
+        r->synced = arena_alloc(&c.arena, 2 * MAX * sizeof *r->synced);
+    }
+    r->synced[r->n_synced] = arena_alloc(&c.arena, sizeof(Pbf__Synced));
+    *r->synced[r->n_synced++] = (Pbf__Synced){.id = about + 1, .index = index};
+}
+
+static void a_stop_needs_a_new_sync_of_each_counted_voter(void **state)
+{
+    for (uint32_t count = 3; count <= 5; count += 2) {
+        begin(count, false);
+        c.reports[0].last_index = 40;
+        for (uint32_t i = 0; i < count; i++) {
+            report_synced(i, i, 40);
+        }
+        assert_true(judge_stop(0, 0)->is_pending);
+        assert_int_equal(judge_stop(0, 0)->probe_index, 41);
+        for (uint32_t i = 0; i < count - 1; i++) {
+            report_synced(i, i, 41);
+        }
+        const Pbf__StopVerdict *verdict = judge_stop(41, 15000);
+        assert_false(verdict->is_pending);
+        assert_int_equal(verdict->is_safe, count == 5);
+        if (!verdict->is_safe) {
+            assert_string_equal(verdict->reasons[0],
+                                "m3 has not confirmed a write to its log");
+        }
+        report_synced(0, count - 1, 41);
+        assert_true(judge_stop(41, 1)->is_safe);
+        c.reports[1].witness_age_ms = 2;
+        assert_true(judge_stop(41, 1)->is_pending);
+        c.reports[0].has_corrupt_alarm = true;
+        verdict = judge_stop(41, 2);
+        assert_false(verdict->is_safe || verdict->is_pending);
+    }
+}
+
+static void a_stop_is_possible_beside_older_members_and_etcd(void **state)
+{
+    begin(3, false);
+    report_synced(1, 1, 41);
+    assert_true(judge_stop(41, 3000)->is_pending);
+    assert_true(judge_stop(41, 5000)->is_safe);
+    c.view.own = &c.reports[1];
+    c.members[0].report = c.members[2].report = NULL;
+    c.members[0].program = c.members[2].program = "etcd";
+    assert_true(judge_stop(41, 1)->is_safe);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -581,6 +640,8 @@ int main(void)
         cmocka_unit_test(tenants_are_near_their_limits),
         cmocka_unit_test(backups_have_stopped),
         cmocka_unit_test(certificates_settings_versions_and_access),
+        cmocka_unit_test(a_stop_needs_a_new_sync_of_each_counted_voter),
+        cmocka_unit_test(a_stop_is_possible_beside_older_members_and_etcd),
         cmocka_unit_test(names_stay_text),
         cmocka_unit_test(the_summary_promises_no_more_than_the_model),
         cmocka_unit_test(damaged_reports_give_clean_texts),
