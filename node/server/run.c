@@ -40,7 +40,7 @@ static void on_pass(struct pass_hook *h)
     if (n->replica && !(n->restarts && n->repair.lacks_store)) {
         node_lifecycle_pass(n);
         replica_pass(n->replica, loop_now_ms(n->loop));
-        node_repair_check(n);
+        node_repair_check(n, node_survey_find_store);
     }
 }
 

@@ -66,6 +66,15 @@ bool members_is_removed(const struct members *ms, uint64_t id)
     return false;
 }
 
+uint32_t members_count_voters(const struct members *ms)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        count += !ms->list[i].is_learner;
+    }
+    return count;
+}
+
 uint32_t members_count_standbys(const struct members *ms)
 {
     uint32_t count = 0;

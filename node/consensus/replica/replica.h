@@ -55,6 +55,7 @@ void members_release(struct members *ms);
 struct member *members_find(const struct members *ms, uint64_t id);
 bool members_is_removed(const struct members *ms, uint64_t id);
 uint32_t members_count_standbys(const struct members *ms);
+uint32_t members_count_voters(const struct members *ms); /* without a witness */
 /* The smallest majority of `votes`. A witness has one; a learner has none. */
 static inline uint32_t members_quorum(uint32_t votes)
 {

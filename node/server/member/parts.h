@@ -115,7 +115,9 @@ struct node_repair {
     int64_t repaired_s;        /* Unix time; 0: not since the start */
     const char *logged_action; /* the last message "the store is damaged" has
                                   named this action */
-    bool has_no_source; /* no peer had a store, so the damaged one is served */
+    bool is_put_back; /* no peer sent a store, so the damaged one is served */
+    bool was_denied;  /* the peers responded that they have none either */
+    uint64_t next_check_ms; /* of node_repair_check() */
     bool
         log_is_damaged; /* old segments are damaged; scrub.c will delete them */
     struct node_corruption *corruption;
@@ -135,6 +137,7 @@ struct node_repair {
     uint32_t peers_without_support;
     uint32_t peers_without_store;
     uint64_t started_ms;
+    uint64_t connected_ms; /* a peer was last connected at this time */
     uint64_t next_request_ms, next_log_ms, rejects_until_ms;
     uint64_t expected_bytes; /* size of the sender's store, about that of the
                                 snapshot; 0: unknown */

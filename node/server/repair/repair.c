@@ -10,8 +10,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "repair_decide.h"
 #include "server/aside/aside.h"
 #include "server/leadership/stop.h"
 #include "server/member/state.h"
@@ -24,10 +26,14 @@ enum {
     /* A longer log would not fit in the memory that a start uses for it: see
        boot_log_init(). */
     SEGMENTS_MAX = NODE_LOG_BYTES_WAITED_MAX / 64000000,
+    CHECK_INTERVAL_MS = 1000, /* while a repair is not possible */
 };
 
-/* Environment variable of the restart by node_repair_keep_damaged(). */
+/* Environment variable of the restart by node_repair_keep_damaged(), and its
+ * values. */
 #define NO_SOURCE "COFRE_STORE_IS_LAST"
+#define NO_SOURCE_DENIED "1"
+#define NO_SOURCE_ABSENT "absent"
 
 /* ---- at start ---- */
 
@@ -51,19 +57,20 @@ static bool repair_put_back_damaged(const struct node *n)
     return is_back;
 }
 
-/* Whether a start without the store could get another one: from the log, or
- * from a peer. */
-static bool repair_has_source(const struct node *n,
-                              const struct members *others)
+static bool repair_can_rebuild(const struct node *n)
 {
-    if (n->repair.has_no_source) {
-        return false;
-    }
     struct wal_stats stats;
     wal_get_stats(n->wal, &stats);
-    bool log_is_complete =
-        node_log_is_complete(n) && stats.segment_count <= SEGMENTS_MAX;
-    return log_is_complete || repair_has_peers(n, others);
+    return node_log_is_complete(n) && stats.segment_count <= SEGMENTS_MAX;
+}
+
+/* For damage with which the process cannot continue. Such a store serves no
+ * key, so it is set aside even if no peer is known to have another one. */
+static bool repair_may_have_source(const struct node *n,
+                                   const struct members *others)
+{
+    return !n->repair.was_denied &&
+           (repair_can_rebuild(n) || repair_has_peers(n, others));
 }
 
 void node_repair_choose(struct node *n, struct boot_log *log)
@@ -71,10 +78,12 @@ void node_repair_choose(struct node *n, struct boot_log *log)
     struct node_repair *m = &n->repair;
     bool has_store = access(n->paths.store, F_OK) == 0;
     m->log_is_complete = boot_log_is_complete(log) && !n->state.store_differs;
-    m->has_no_source = getenv(NO_SOURCE) != NULL;
+    const char *no_source = getenv(NO_SOURCE);
+    m->is_put_back = no_source && has_store;
+    m->was_denied = no_source && strcmp(no_source, NO_SOURCE_DENIED) == 0;
     unsetenv(NO_SOURCE);
     node_copies_read_members(n, &n->joined);
-    node_fault_handle(n, repair_has_source(n, &n->joined));
+    node_fault_handle(n, repair_may_have_source(n, &n->joined));
     uint64_t offset;
     if (restart_reason(&offset)) {
         log_error("the process stopped on an unreadable page in the store; the "
@@ -109,8 +118,9 @@ void node_repair_choose(struct node *n, struct boot_log *log)
                  "from another member",
                  LOG_STR("path", n->paths.store),
                  LOG_ID("local-member-id", n->id));
-    } else {
-        repair_put_back_damaged(n);
+    } else if (repair_put_back_damaged(n)) {
+        m->is_put_back = true;
+        m->has_damaged_file = false;
     }
 }
 
@@ -145,9 +155,12 @@ static void repair_log_damage(struct node *n, const struct kvdb_damage *d,
     }
 }
 
-void node_repair_check(struct node *n)
+void node_repair_check(struct node *n, int (*find_store)(struct node *n))
 {
+    static const struct kvdb_damage earlier = {
+        .what = "it was found before the last restart"};
     const struct kvdb_damage *d = kvdb_damage();
+    d = d == NULL && n->repair.is_put_back ? &earlier : d;
     if (d == NULL || n->stopping || n->restarts || n->repair.lacks_store) {
         return;
     }
@@ -155,18 +168,32 @@ void node_repair_check(struct node *n)
         /* other keys can still be read */
         kvdb_poll(n->store.db);
     }
-    if (!node_fault_has_source()) {
-        repair_log_damage(
-            n, d,
-            "no automatic repair: no other member can send a snapshot; save "
-            "the readable keys and restore from a backup");
+    uint64_t now_ms = loop_now_ms(n->loop);
+    int err = now_ms < n->repair.next_check_ms ? ERR_AGAIN : find_store(n);
+    if (err == ERR_AGAIN) {
         return;
     }
-    if (!repair_others_have_quorum(n)) {
+    n->repair.next_check_ms = now_ms + CHECK_INTERVAL_MS;
+    const struct repair_damaged facts = {
+        .log_is_complete = !n->repair.is_put_back && repair_can_rebuild(n),
+        .peer_has_store = err == 0,
+        .others_have_quorum = repair_others_have_quorum(n),
+    };
+    switch (repair_decide(&facts)) {
+    case REPAIR_AWAIT_SOURCE:
+        repair_log_damage(
+            n, d,
+            "no automatic repair: no other member can send a snapshot; start "
+            "one that has an intact store, or save the readable keys and "
+            "restore from a backup");
+        return;
+    case REPAIR_AWAIT_QUORUM:
         repair_log_damage(n, d,
                           "this member will repair its store as soon as a "
                           "majority of the other members is connected");
         return;
+    case REPAIR_SET_ASIDE:
+        break;
     }
     int number = node_fault_set_aside();
     if (number) {
@@ -187,7 +214,7 @@ void node_repair_tick(struct node *n)
     if (n->repair.lacks_store || n->stopping || n->store.mvcc == NULL) {
         return;
     }
-    node_fault_handle(n, repair_has_source(n, &n->members));
+    node_fault_handle(n, repair_may_have_source(n, &n->members));
     node_copies_save(n);
     if (!n->repair.has_damaged_file || !node_aside_is_compared(n) ||
         mvcc_durable_index(n->store.mvcc) == 0 ||
@@ -231,10 +258,10 @@ void node_repair_diverged(struct node *n)
 
 /* ---- without a store ---- */
 
-void node_repair_keep_damaged(struct node *n)
+void node_repair_keep_damaged(struct node *n, bool was_denied)
 {
     if (repair_put_back_damaged(n)) {
-        setenv(NO_SOURCE, "1", 1);
+        setenv(NO_SOURCE, was_denied ? NO_SOURCE_DENIED : NO_SOURCE_ABSENT, 1);
         node_restart_soon(n);
     }
 }
@@ -247,7 +274,7 @@ void node_metrics_repair(struct node *n, struct buf *out)
                  "Whether the store or the write-ahead log is damaged and has "
                  "not been repaired yet.",
                  n->repair.lacks_store || kvdb_damage() != NULL ||
-                     n->repair.log_is_damaged);
+                     n->repair.is_put_back || n->repair.log_is_damaged);
     metric_gauge(out, "cofre_store_mended_timestamp_seconds",
                  "Time of the last repair, in seconds since the Unix epoch; 0 "
                  "if there has been none since startup.",

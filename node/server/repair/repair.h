@@ -10,6 +10,8 @@
  *        clients, and requests a snapshot from another member
  *     -> the snapshot becomes the store, and the process restarts
  *
+ * repair_decide.h says when the first step waits, and when it is undone.
+ *
  * For Raft, a member without a store is an ordinary follower, since its log is
  * complete: it acknowledges entries and votes, but never leads. So a repair
  * does not cost the cluster its majority, and several members can be repaired
@@ -33,16 +35,18 @@ struct node;
 void node_repair_choose(struct node *n, struct boot_log *log);
 /* When the ports are open. A member without a store begins to request one. */
 void node_repair_start(struct node *n);
-/* After each pass: begins a repair if a read has found damage. */
-void node_repair_check(struct node *n);
+/* After each pass: begins a repair if a read has found damage, and a
+ * replacement is available. `find_store` is node_survey_find_store(). */
+void node_repair_check(struct node *n, int (*find_store)(struct node *n));
 /* Every NODE_UPKEEP_INTERVAL_MS: ends a repair whose store is complete. */
 void node_repair_tick(struct node *n);
 /* Appends the metrics of repairs. */
 void node_metrics_repair(struct node *n, struct buf *out);
 
 /* No member can send a store. Restarts the process with the damaged one, which
- * is better than none, and is then used until the process exits. */
-void node_repair_keep_damaged(struct node *n);
+ * is then used until a member has an intact one. `was_denied`: the others have
+ * responded that they have none, rather than being absent. */
+void node_repair_keep_damaged(struct node *n, bool was_denied);
 
 /* POST without a body, from the leader: the data of this member differ from
  * those of a majority. */

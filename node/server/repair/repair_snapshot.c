@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "proto/proto.h"
 #include "repair.h"
+#include "repair_decide.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
@@ -31,7 +32,6 @@ enum {
     SNAPSHOT_WAIT_MS = 5000,
     REJECT_MS = 30000, /* how long appends are rejected */
     LOG_INTERVAL_MS = 30000,
-    ABSENT_MS = 60000,
     BODY_MAX = 128,
 };
 
@@ -83,12 +83,8 @@ static void repair_snapshot_provoke(struct node *n,
     uint64_t now = loop_now_ms(n->loop);
     m->peers_without_support = 0;
     m->next_request_ms = now + REJECT_MS;
-    uint32_t voters = 0;
-    for (uint32_t i = 0; i < n->joined.count; i++) {
-        voters += !n->joined.list[i].is_learner;
-    }
     /* The others must be a majority without this member's acknowledgements. */
-    if (count < members_quorum(voters)) {
+    if (count < members_quorum(members_count_voters(&n->joined))) {
         return;
     }
     log_info("the other members send a snapshot only to a follower that is far "
@@ -224,15 +220,22 @@ static void repair_snapshot_log_waiting(struct node *n, uint32_t connected)
     }
 }
 
-/* Whether no member has a store: all other members have responded so twice, or
- * all connected ones have for ABSENT_MS, since the rest may never return. */
 static bool repair_snapshot_has_no_source(const struct node *n,
                                           uint32_t connected)
 {
     const struct node_repair *m = &n->repair;
-    return connected && m->peers_without_store >= 2 * connected &&
-           (connected + 1 >= n->joined.count ||
-            loop_now_ms(n->loop) - m->started_ms >= ABSENT_MS);
+    const struct member *self = members_find(&n->joined, n->id);
+    uint64_t now = loop_now_ms(n->loop);
+    return repair_decide_put_back(&(struct repair_waiting){
+        .peer_count = n->joined.count - (self != NULL),
+        .connected_count = connected,
+        .denial_count = m->peers_without_store,
+        .waited_ms = now - m->started_ms,
+        .alone_ms = now - m->connected_ms,
+        .is_sole_voter =
+            self && !self->is_learner && members_count_voters(&n->joined) == 1,
+        .store_differs = n->state.store_differs,
+    });
 }
 
 static void repair_snapshot_poll(void *ctx)
@@ -240,18 +243,21 @@ static void repair_snapshot_poll(void *ctx)
     struct node *n = ctx;
     struct node_repair *m = &n->repair;
     const struct member *list[MEMBERS_MAX];
+    uint32_t count = repair_snapshot_sources(n, list);
+    if (count) {
+        m->connected_ms = loop_now_ms(n->loop);
+    }
     if (n->stopping || n->restarts || m->is_requesting ||
         node_repair_receives_snapshot(n, NULL) ||
         loop_now_ms(n->loop) < m->next_request_ms) {
         return;
     }
-    uint32_t count = repair_snapshot_sources(n, list);
     if (m->next_source > 0) {
         repair_snapshot_log_waiting(n, count);
     }
     if (repair_snapshot_has_no_source(n, count)) {
         m->peers_without_store = 0;
-        node_repair_keep_damaged(n);
+        node_repair_keep_damaged(n, count > 0);
     } else if (count && m->peers_without_support >= count) {
         repair_snapshot_provoke(n, list, count);
     } else if (count) {
@@ -261,7 +267,7 @@ static void repair_snapshot_poll(void *ctx)
 
 void node_repair_request_start(struct node *n)
 {
-    n->repair.started_ms = loop_now_ms(n->loop);
+    n->repair.started_ms = n->repair.connected_ms = loop_now_ms(n->loop);
     n->repair.next_log_ms = n->repair.started_ms + LOG_INTERVAL_MS;
     n->repair.timer = timer_new(n->loop, repair_snapshot_poll, n);
     timer_start(n->repair.timer, POLL_MS, POLL_MS);
@@ -286,7 +292,7 @@ const char *node_repair_state(struct node *n)
 {
     struct node_repair *m = &n->repair;
     if (!m->lacks_store) {
-        return kvdb_damage() ? "the store is damaged" : NULL;
+        return kvdb_damage() || m->is_put_back ? "the store is damaged" : NULL;
     }
     if (n->snapshots.install) {
         return PROTO_REPAIR_PREFIX ": received a snapshot from another member";

@@ -2,6 +2,7 @@
 # Silent data corruption: a member detects a damaged store and replaces it automatically. SEED=n
 # repeats the random damages of a run, ROUNDS=n sets their number.
 load ../helper
+load ../standby
 load ../writer
 
 : "${SEED:=1}" "${ROUNDS:=4}"
@@ -378,6 +379,32 @@ put_another_page() { # STORE PAGE
     for i in 1 2 3; do node_start "$i"; done
     for i in 1 2 3; do wait_for 40 serves_all "$i"; done
     is 1 "$(ctl get /last --print-value-only)"
+}
+
+# bats test_tags=safety
+@test "a voter serves its damaged store until its standby returns" {
+    sites_init 1 1
+    "$COFRECTL" snapshot restore "$BATS_FILE_TMPDIR/image" --name m1 \
+        --data-dir "$DIR/1.data" --initial-cluster "m1=$(peer_url 1)" \
+        --initial-cluster-token "$(<"$DIR/token")" \
+        --initial-advertise-peer-urls "$(peer_url 1)" >/dev/null
+    sites_start
+    wait_for 30 is_whole 2
+    wait_for 10 grep -q isStandby "$DIR/1.data/member/members"
+    node_stop 2
+    flip_value 1 77
+    run -1 ctl_on 1 get /k/77
+    wait_for 10 grep -q "no automatic repair: no other member" "$DIR/1.log"
+    ctl_on 1 put /a 1
+    # The same if the standby fails after the store was set aside.
+    node_stop 1
+    mv "$(store_of 1)" "$DIR/1.data/member/store.damaged.mdb"
+    site_start 1
+    wait_for 30 ctl_on 1 put /b 2
+    standby_start 2
+    wait_for 40 mended 1 1
+    is_whole 1
+    is "/a 1 /b 2" "$(ctl_on 1 get /a /c | xargs)"
 }
 
 status_of() { # PATH: of the first member's port for clients
