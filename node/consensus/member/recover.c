@@ -36,6 +36,12 @@ static bool recover_wins_tie(const struct formation_report *a,
            (!recover_has_more(b, a) && a->member_id < b->member_id);
 }
 
+/* A member that is still joining is not in its own list. */
+static bool recover_can_survive(const struct formation_report *r)
+{
+    return !r->lacks_store && members_find(&r->members, r->member_id);
+}
+
 /* Whether the report is that of another member that the recovery affects. It
  * may have been added after the last entry that this member has. */
 static bool recover_is_other(const struct member_view *v,
@@ -71,7 +77,7 @@ static bool recover_accepts_claim(const struct member_view *v)
 {
     const struct formation_report *own = v->own, *claim = v->claim;
     if (!recover_is_other(v, claim) || own->has_leader ||
-        (!own->lacks_store && recover_has_more(own, claim) &&
+        (recover_can_survive(own) && recover_has_more(own, claim) &&
          !HAS_BUG(MEMBER_STANDBY_IGNORED))) {
         return false;
     }
@@ -226,9 +232,7 @@ static bool recover_refuse_worse(const struct member_view *v, struct buf *why)
     const struct formation_report *own = v->own, *best = own;
     EACH_OTHER(h, v) {
         const struct formation_report *r = &h->report;
-        /* A member that is still joining cannot be recovered. */
-        if (h->has_log_end && !r->lacks_store &&
-            members_find(&r->members, r->member_id) &&
+        if (h->has_log_end && recover_can_survive(r) &&
             recover_is_better(r, best)) {
             best = r;
         }
