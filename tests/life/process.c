@@ -268,6 +268,33 @@ int __wrap_flock(int fd, int operation)
     return 0;
 }
 
+/* A variable that a node sets for its own restart stays on its host. */
+static char *process_own_variable(const char *name)
+{
+    return mem_printf("%s_%s", world.running->host->name, name);
+}
+
+REPLACES(setenv);
+int __wrap_setenv(const char *name, const char *value, int replaces)
+{
+    return __real_setenv(world.running ? process_own_variable(name) : name,
+                         value, replaces);
+}
+
+REPLACES(unsetenv);
+int __wrap_unsetenv(const char *name)
+{
+    return __real_unsetenv(world.running ? process_own_variable(name) : name);
+}
+
+REPLACES(getenv);
+char *__wrap_getenv(const char *name)
+{
+    return __real_getenv(world.running && strncmp(name, "COFRE_", 6) == 0
+                             ? process_own_variable(name)
+                             : name);
+}
+
 REPLACES(node_has_threads);
 bool __wrap_node_has_threads(struct node *n)
 {
