@@ -2,8 +2,8 @@
 # Checks the source tree against the project's rules. Each violation is printed as file:line and
 # the reason.
 #   tests/lint.sh [RULE...]
-# Rules: layers, symbols, pure, format, shell, checks, cppcheck, types, paths, citations, signposts
-# (default: all). A rule whose program is not installed is skipped with a message.
+# Rules: layers, symbols, executors, pure, format, shell, checks, cppcheck, types, paths, citations,
+# signposts (default: all). A rule whose program is not installed is skipped with a message.
 # With CHANGED=1 the rules format and shell check only files that have changed since the last
 # run without violations.
 set -u
@@ -151,6 +151,19 @@ lint_symbols() {
         END { exit bad }' "$work/symbols" "$work/symbols"
 }
 
+# Only the executors change a member's phase or history, or move its data: lifecycle/execute.c
+# while it runs, and start/ before. The other files listed here implement these functions.
+lint_executors() {
+    calls='node_state_enter|lifecycle_enter|lifecycle_begin_history|replacement_note_added|boot_set_aside'
+    calls="$calls|node_aside_(record|record_store|move|keep_log|keep_replaced|delete_log)"
+    if grep -E '^node/(server|features)/.*\.c$' "$work/sources" |
+        grep -vE '^node/server/(lifecycle/execute\.c|start/|aside/aside\.c|member/state(_markers)?\.c|repair/replace_file\.c)' |
+        xargs grep -HnE "\b($calls)\(|state(\.|->)(phase|survivor|recovers) = " >"$work/out"; then
+        sed 's/$/   only an executor may do this/' "$work/out"
+        return 1
+    fi
+}
+
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.
 lint_pure() {
     # These files of pure features connect them with the member. Memory accounts need a mutex.
@@ -289,7 +302,7 @@ lint_signposts() {
         END { exit bad }' $(cat "$work/units" "$work/headers")
 }
 
-[ $# -gt 0 ] || set -- layers symbols pure format shell checks cppcheck types paths citations signposts
+[ $# -gt 0 ] || set -- layers symbols executors pure format shell checks cppcheck types paths citations signposts
 
 program_of() { # RULE
     case $1 in
@@ -315,7 +328,7 @@ for rule; do
         echo "lint: $rule: FAILED"
     fi
 done
-if [ "$passed" = 11 ]; then
+if [ "$passed" = 12 ]; then
     mkdir -p "$BUILD/passed" && cp "$work/sums" "$kept"
 fi
 echo "lint: $passed passed, $failed failed"
