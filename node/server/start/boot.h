@@ -112,8 +112,8 @@ int boot_join(struct node *n, const struct members *own,
 int boot_check_learners(const struct node *n, int64_t count);
 
 /* boot_force.c */
-/* --force-new-cluster: appends entries that remove all other members and make
- * this one a voter, as the beginning of a new history. */
+/* --force-new-cluster: appends entries that remove the other members, except
+ * standbys, and make this one a voter, as the beginning of a new history. */
 int boot_force_new(struct node *n, struct boot_log *log);
 
 #endif
