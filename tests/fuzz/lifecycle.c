@@ -1,10 +1,12 @@
 /*
  * The state file of a data directory, which a disk or an editor may have
- * changed. It must be the same after it is encoded and decoded again.
+ * changed, and an operator's request. Each must be the same after it is encoded
+ * and decoded again.
  */
 #include "lifecycle/lifecycle.h"
 
 #include "fuzz.h"
+#include "member/member.h"
 
 enum { TEXT_MAX = 1 << 20 };
 
@@ -19,6 +21,17 @@ static void run(struct slice input)
         CHECK(lifecycle_decode(buf_slice(&first), &again) == 0);
         lifecycle_encode(&again, &second);
         CHECK(slice_eq(buf_slice(&first), buf_slice(&second)));
+    }
+    struct member_request rq, rq_again;
+    if (member_request_decode(input, &rq) == 0) {
+        first.size = 0;
+        member_request_encode(&rq, &first);
+        CHECK(member_request_decode(buf_slice(&first), &rq_again) == 0);
+        CHECK(rq.kind == rq_again.kind && rq.id == rq_again.id &&
+              rq.is_confirmed == rq_again.is_confirmed &&
+              rq.replicas == rq_again.replicas &&
+              strcmp(rq.lost, rq_again.lost) == 0 &&
+              strcmp(rq.set, rq_again.set) == 0);
     }
     buf_release(&first);
     buf_release(&second);

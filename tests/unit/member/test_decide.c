@@ -1,0 +1,179 @@
+/* Rows of member/README.md that the model in tests/member does not reach. */
+#include <stdio.h>
+#include <string.h>
+
+#include "../test.h"
+#include "member/member.h"
+
+enum { SELF = 1, CLUSTER = 9, HISTORY = 70, RECOVERED = 71, LATE_MS = 60000 };
+
+static struct lifecycle state;
+static struct formation_report own;
+static struct member_host hosts[3];
+static struct member_view view;
+static struct member_decision decision;
+
+/* The members are pod-0, which is SELF, to pod-(count - 1). */
+static void make_report(struct formation_report *r, uint64_t id, uint32_t count)
+{
+    formation_report_release(r);
+    *r = (struct formation_report){.state = FORMATION_MEMBER,
+                                   .member_id = id,
+                                   .members.cluster_id = CLUSTER,
+                                   .lineage.history.id = HISTORY,
+                                   .was_written = true,
+                                   .has_log_end = true};
+    for (uint32_t i = 0; i < count; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "pod-%u", i);
+        members_put(&r->members, &(struct member){.id = i + 1, .name = name});
+    }
+}
+
+/* The other hosts are down. */
+static void begin(uint32_t count)
+{
+    state = (struct lifecycle){.history.id = HISTORY};
+    make_report(&own, SELF, count);
+    view = (struct member_view){.state = &state,
+                                .own = &own,
+                                .hosts = hosts,
+                                .host_count = count - 1,
+                                .has_joined = true,
+                                .may_propose = true};
+    for (uint32_t i = 0; i + 1 < count; i++) {
+        formation_report_release(&hosts[i].report);
+        hosts[i] = (struct member_host){.name = "host",
+                                        .listed_id = i + 2,
+                                        .contact = MEMBER_SILENT,
+                                        .failure_count = 2};
+    }
+}
+
+static struct member_host *run(uint64_t id)
+{
+    struct member_host *h = &hosts[id - 2];
+    make_report(&h->report, id, own.members.count);
+    h->contact = MEMBER_REPORTED;
+    h->has_log_end = true;
+    return h;
+}
+
+static enum member_action decide(void)
+{
+    buf_release(&decision.text);
+    member_decide(&view, &decision);
+    return decision.action;
+}
+
+static void recover_on(struct member_host *h, uint64_t history_id, uint64_t id)
+{
+    make_report(&h->report, id, 0);
+    members_put(&h->report.members, &(struct member){.id = id, .name = ""});
+    h->report.lineage.history.id = history_id;
+    lineage_begin(&h->report.lineage,
+                  &(struct epoch){.id = 5, .recovered_from = HISTORY});
+    h->contact = MEMBER_REPORTED;
+}
+
+/* Once the retired host's cluster has replaced that host, its members no longer
+ * show that it is retired. */
+static void rejected_recovery_stays_rejected_after_a_restart(void **unused)
+{
+    struct buf file = BUF_INIT(SIZE_MAX);
+    begin(3);
+    members_remove(&own.members, 3);
+    recover_on(&hosts[0], RECOVERED, 3);
+    assert_int_equal(decide(), MEMBER_REJECT_RECOVERY);
+    state.rejected_history_id = decision.id;
+    lifecycle_encode(&state, &file);
+    assert_int_equal(lifecycle_decode(buf_slice(&file), &state), 0);
+    buf_release(&file);
+
+    recover_on(&hosts[0], RECOVERED, 4);
+    assert_int_equal(decide(), MEMBER_WAIT);
+    recover_on(&hosts[0], RECOVERED + 1, 4);
+    assert_int_equal(decide(), MEMBER_STOP_LEFT_BEHIND);
+}
+
+static void peers_are_asked_before_the_data_is_given_up(void **unused)
+{
+    begin(3);
+    recover_on(&hosts[0], RECOVERED, 2);
+    hosts[1].contact = MEMBER_UNKNOWN;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    assert_true(decision.needs_reports);
+    members_remove(&run(3)->report.members, 2);
+    assert_int_equal(decide(), MEMBER_REJECT_RECOVERY);
+}
+
+static void one_failed_request_does_not_make_a_host_lost(void **unused)
+{
+    begin(3);
+    view.request.kind = MEMBER_RECOVER;
+    hosts[0].failure_count = 1;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    hosts[0].failure_count = 2;
+    assert_int_equal(decide(), MEMBER_GRANT);
+}
+
+static void older_member_is_compared_but_need_not_pledge(void **unused)
+{
+    begin(4);
+    view.request =
+        (struct member_request){MEMBER_RECOVER, .is_confirmed = true};
+    view.request_ms = LATE_MS;
+    own.survivor = SELF;
+    run(2);
+    assert_int_equal(decide(), MEMBER_REFUSE);
+    hosts[0].report.has_log_end = false;
+    assert_int_equal(decide(), MEMBER_FORCE);
+    hosts[0].report.last_index = 1;
+    assert_int_equal(decide(), MEMBER_REFUSE);
+    assert_non_null(strstr(buf_text(&decision.text), "more recent data"));
+}
+
+static void pods_leave_from_the_highest_number(void **unused)
+{
+    begin(3);
+    own.has_leader = true;
+    view.request = (struct member_request){MEMBER_LEAVE, .set = "pod"};
+    assert_int_equal(decide(), MEMBER_REMOVE);
+    assert_int_equal(decision.id, 3);
+    hosts[1].contact = MEMBER_UNKNOWN;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    run(3);
+    assert_int_equal(decide(), MEMBER_REFUSE);
+    view.request.set[0] = '\0';
+    assert_int_equal(decide(), MEMBER_REMOVE);
+    assert_int_equal(decision.id, SELF);
+    view.is_leader = true;
+    assert_int_equal(decide(), MEMBER_TRANSFER);
+    assert_int_equal(decision.id, 3);
+}
+
+static void standbys_are_promoted_only_without_voters_elsewhere(void **unused)
+{
+    begin(3);
+    view.is_leader = own.has_other_site = hosts[0].is_own_site = true;
+    members_find(&own.members, 2)->is_learner = true;
+    members_find(&own.members, 2)->is_standby = true;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    members_remove(&own.members, 3);
+    assert_int_equal(decide(), MEMBER_PROMOTE);
+    hosts[0].is_own_site = false;
+    assert_int_equal(decide(), MEMBER_WAIT);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rejected_recovery_stays_rejected_after_a_restart),
+        cmocka_unit_test(peers_are_asked_before_the_data_is_given_up),
+        cmocka_unit_test(one_failed_request_does_not_make_a_host_lost),
+        cmocka_unit_test(older_member_is_compared_but_need_not_pledge),
+        cmocka_unit_test(pods_leave_from_the_highest_number),
+        cmocka_unit_test(standbys_are_promoted_only_without_voters_elsewhere),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
