@@ -21,6 +21,7 @@ void checks_note_state(struct world *w)
             }
             if (is_released) {
                 w->hosts[k].agreed &= ~BIT(i);
+                w->hosts[k].missed |= w->hosts[k].claims ? BIT(i) : 0;
             }
         }
     }

@@ -63,6 +63,15 @@ void model_catch_up(struct world *w, uint32_t host)
 {
     uint32_t leader = model_find_leader(w, host);
     if (leader < HOSTS_MAX) {
+        /* A leader that returns after it was taken for lost can outdate a
+         * report that a command already has. */
+        EACH_NUMBER(i) {
+            if (w->hosts[i].seen[host].contact == MEMBER_REPORTED &&
+                w->hosts[i].seen[host].data.length !=
+                    w->hosts[leader].data.length) {
+                w->hosts[i].missed |= BIT(host);
+            }
+        }
         w->hosts[host].data.branch = w->hosts[leader].data.branch;
         w->hosts[host].data.length = w->hosts[leader].data.length;
     }

@@ -47,8 +47,8 @@ struct host {
     /* The command that is running. */
     uint8_t request, declared_lost, claims, claim_lost;
     struct sighting seen[HOSTS_MAX];
-    /* For the checks: the hosts that were down or cut off at some time during
-     * the command, and those that took part in this host's recovery. */
+    /* For the checks: the hosts that were down, cut off or changed at some time
+     * during the command, and those that took part in this host's recovery. */
     uint8_t missed, agreed;
 };
 
