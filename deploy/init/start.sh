@@ -97,6 +97,9 @@ if [ -f "$data/restored" ]; then
     rm "$data/restored"
 elif [ -n "${COFRE_RESTORE:-}" ] && [ -e "$data/member" ]; then
     say "ignoring COFRE_RESTORE because this node already has data; to restore, delete the data on all nodes"
+elif [ -n "${COFRE_RESTORE:-}" ] && [ -n "${ETCD_WAL_DIR:-}" ] && [ ! -e "$data/restoring" ] &&
+    ls "$ETCD_WAL_DIR"/*.wal >/dev/null 2>&1; then
+    warn "ignoring COFRE_RESTORE because $ETCD_WAL_DIR contains a log; to restore, empty it on all nodes"
 fi
 [ -z "$hosts" ] || say "this host is $own_host; cluster hosts: $(list_hosts)"
 [ -z "${host:-}" ] || (umask 077 && mkdir -p "$data" && echo "$host" >"$data/host")

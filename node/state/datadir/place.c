@@ -16,8 +16,6 @@
 #include "datadir.h"
 #include "etcd_log.h"
 
-#define STORE "store.mdb"
-
 enum { NAME_BYTES = 100 };
 
 static bool restore_place_exists(const char *path)
@@ -220,8 +218,8 @@ static int replace_files(struct place *p, const char *aside)
     if (err == 0 && restore_place_exists(p->part_log)) {
         err = restore_place_move_all(p->part_log, p->log, is_not_dot);
     }
-    err = err ? err : move_in(p->part, p->member, STORE);
-    err = err ? err : restore_directory_sync(p->member);
+    /* Beside a restored store are the files that begin its new history. */
+    err = err ? err : restore_place_move_all(p->part, p->member, is_not_dot);
     if (err == 0) {
         place_abandon(p); /* the temporary directories are empty now */
         unlink(p->new);

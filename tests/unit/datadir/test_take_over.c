@@ -424,6 +424,25 @@ static void check_killed(bool is_linked)
     assert_true(count > 3);
 }
 
+/* Without its state file, a restored member would rejoin the old cluster. */
+static void restored_with_log_on_own_disk(void **state)
+{
+    bool is_killed = true;
+    for (int count = 0; is_killed; count++) {
+        end(state);
+        begin(state);
+        add_snapshot(2);
+        close_log(2);
+        write_snapshot_of(2);
+        make_store(SNAP "db", 2);
+        link_to_disk();
+        is_killed = is_killed_at(count);
+        struct restore_taken taken;
+        assert_int_equal(restore_take_over(&etcd, &taken), 0);
+        check_shell("test -s data/member/state");
+    }
+}
+
 static void killed_amid(void **state)
 {
     check_killed(false);
@@ -444,6 +463,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(locked_over_nfs, begin, end),
         cmocka_unit_test_setup_teardown(log_on_own_disk, begin, end),
         cmocka_unit_test_setup_teardown(log_in_wal_dir, begin, end),
+        cmocka_unit_test_setup_teardown(restored_with_log_on_own_disk, begin,
+                                        end),
         cmocka_unit_test_setup_teardown(killed_amid, NULL, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
