@@ -240,7 +240,8 @@ static const struct flag core_flags[] = {
      AT(peer_tls.auto_tls), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"peer-allow-plaintext", "false",
      "disable peer TLS: if this member has no https:// peer URLs, connect in "
-     "plaintext even to members that are listed with https:// URLs",
+     "plaintext even to members that are listed with https:// URLs; otherwise, "
+     "accept plaintext while any member is listed with an http:// URL",
      AT(peer_allow_plaintext), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_PEER_TLS},
     {"self-signed-cert-validity", "1",
      "validity period of self-signed certificates, in years",

@@ -78,6 +78,21 @@ struct node_metrics {
 
 /* ---- neighbours/ ---- */
 
+/* The responses of the members to a member that wants an https:// URL. */
+struct plaintext_poll {
+    uint32_t voter_count;     /* in the member list */
+    uint32_t tls_voter_count; /* have responded over TLS; with this member */
+    uint32_t plain_count;     /* members that run, but not with TLS */
+};
+
+/* See plaintext_watch_rollback(). */
+struct plaintext_rollback {
+    uint64_t
+        tls_ids[MEMBERS_MAX]; /* were listed with https:// since the start */
+    uint32_t tls_count;
+    bool is_under_way;
+};
+
 /* Identity and neighbours of this host; see formation/formation.h. */
 struct node_host {
     uint64_t process; /* random, new at each start */
@@ -93,11 +108,13 @@ struct node_host {
         char *url;
     } found[MEMBERS_MAX];
     uint64_t witness_probe_ms; /* see node_witness_probe_ms() */
+    struct plaintext_rollback rollback;
     /* The change of this member's own URLs. */
     struct {
         bool is_under_way;
         uint32_t requests_left;
         bool is_refused; /* a response forbids the change */
+        struct plaintext_poll poll;
         uint64_t logged_ms;
     } move;
 };

@@ -1,7 +1,8 @@
 /*
  * Changes this member's peer URLs in the member list after its address or its
- * scheme has changed, and accepts peers without TLS until all members are known
- * by https:// URLs. Also restores what a copy of this member has overwritten.
+ * scheme has changed, and opens or closes its peer port to plaintext as
+ * plaintext.h decides. Also restores what a copy of this member has
+ * overwritten.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -9,12 +10,12 @@
 #include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "neighbours.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/membership/publish.h"
 #include "server/peers/fetch.h"
+#include "server/peers/plaintext.h"
 
 enum { REQUEST_TIMEOUT_MS = 2000, LOG_INTERVAL_MS = 60000 };
 
@@ -28,18 +29,17 @@ static void move_on_changed(void *ctx, int err)
     }
 }
 
-static void move_propose_urls(struct node *n)
+static void move_propose_urls(struct node *n, const struct member *self)
 {
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *self = members_find(&n->members, n->id);
-    char *urls[CONFIG_URLS_MAX];
-    memcpy(urls, own->urls, own->count * sizeof *urls);
-    qsort(urls, own->count, sizeof *urls, text_order);
+    struct member own = plaintext_choose_urls(n->config, self);
     log_info("this member's address has changed; updating its peer URLs in the "
              "member list",
              LOG_ID("local-member-id", n->id),
-             LOG_STR("from", self->peer_urls[0]), LOG_STR("to", own->text));
-    api_set_urls(n->api, n->id, urls, own->count, move_on_changed, n);
+             LOG_STR("from", self->peer_urls[0]),
+             LOG_STR("to", own.peer_urls[0]));
+    api_set_urls(n->api, n->id, own.peer_urls, own.peer_url_count,
+                 move_on_changed, n);
+    member_release(&own);
 }
 
 /* The last response decides: the old URL must not lead to another process with
@@ -50,11 +50,12 @@ static void move_end_request(struct node *n)
     if (--n->host.move.requests_left) {
         return;
     }
-    if (n->host.move.is_refused || n->stopping ||
-        members_find(&n->members, n->id) == NULL) {
+    const struct member *self = members_find(&n->members, n->id);
+    if (n->host.move.is_refused || !plaintext_may_end(&n->host.move.poll) ||
+        n->stopping || self == NULL) {
         n->host.move.is_under_way = false;
     } else {
-        move_propose_urls(n);
+        move_propose_urls(n, self);
     }
 }
 
@@ -91,44 +92,68 @@ static void move_on_old_url(void *ctx, int err, int status,
     move_end_request(n);
 }
 
-static void move_on_tls(void *ctx, int err, int status, const char *cluster_id,
-                        struct slice body)
+/* A request to another member over TLS and, if that fails, at its listed URL.
+ */
+struct move_probe {
+    struct node *node;
+    uint64_t id;
+    bool is_second;
+};
+
+static void move_on_probe(void *ctx, int err, int status,
+                          const char *cluster_id, struct slice body)
 {
-    struct node *n = ctx;
-    n->host.move.is_refused |= err != 0;
+    struct move_probe *p = ctx;
+    struct node *n = p->node;
+    const struct member *m =
+        n->stopping ? NULL : members_find(&n->members, p->id);
+    struct url url;
+    if (m && !p->is_second && err == 0) {
+        n->host.move.poll.tls_voter_count += !m->is_learner;
+    } else if (m && !p->is_second && node_member_url(n, m, &url)) {
+        p->is_second = true;
+        node_fetch(n, &url, "GET", "/version", NULL, (struct slice){NULL, 0},
+                   REQUEST_TIMEOUT_MS, move_on_probe, p);
+        return;
+    } else if (m && (err == 0 || node_connected_ms(n, m->id))) {
+        n->host.move.poll.plain_count++;
+        if (move_may_log(n)) {
+            log_warn("the peer port accepts plaintext until all running "
+                     "members have their certificates",
+                     LOG_STR("waiting-for", m->name));
+        }
+    }
+    free(p);
     move_end_request(n);
 }
 
-static void move_send(struct node *n, const char *text, bool uses_tls,
-                      const char *path,
-                      void (*done)(void *ctx, int err, int status,
-                                   const char *cluster_id, struct slice body))
+static void move_poll_members(struct node *n)
 {
-    char *changed = mem_printf("https://%s", url_place(text));
-    n->host.move.requests_left += node_get(n, uses_tls ? changed : text, path,
-                                           REQUEST_TIMEOUT_MS, done, n);
-    free(changed);
+    for (uint32_t i = 0; i < n->members.count; i++) {
+        const struct member *m = &n->members.list[i];
+        struct url url;
+        n->host.move.poll.voter_count += !m->is_learner;
+        if (m->id == n->id) {
+            n->host.move.poll.tls_voter_count += !m->is_learner;
+        } else if (node_member_url(n, m, &url)) {
+            const struct move_probe probe = {.node = n, .id = m->id};
+            url.tls = true;
+            n->host.move.requests_left++;
+            node_fetch(n, &url, "GET", "/version", NULL,
+                       (struct slice){NULL, 0}, REQUEST_TIMEOUT_MS,
+                       move_on_probe, mem_dup(&probe, sizeof probe));
+        }
+    }
 }
 
-static bool move_is_plain(const struct member *m)
+static bool move_has_moved(const struct member *self, const struct member *own)
 {
-    for (uint32_t i = 0; i < m->peer_url_count; i++) {
-        if (strncmp(m->peer_urls[i], "http:", 5) == 0) {
+    for (uint32_t i = 0; i < own->peer_url_count; i++) {
+        if (!member_has_url(self, own->peer_urls[i])) {
             return true;
         }
     }
-    return false;
-}
-
-static bool move_has_moved(const struct node *n, const struct member *m)
-{
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    for (uint32_t i = 0; i < own->count; i++) {
-        if (!member_has_url(m, own->urls[i])) {
-            return true;
-        }
-    }
-    return own->count != m->peer_url_count;
+    return own->peer_url_count != self->peer_url_count;
 }
 
 /* Members that have exchanged their addresses would wait for each other's URL
@@ -137,7 +162,7 @@ static void move_release_url(struct node *n)
 {
     const struct member *self = members_find(&n->members, n->id);
     char *url = mem_printf("%s://moving-%" PRIx64 ".invalid:2380",
-                           move_is_plain(self) ? "http" : "https", n->id);
+                           plaintext_is_listed(self) ? "http" : "https", n->id);
     if (!member_has_url(self, url)) {
         n->host.move.is_under_way = true;
         api_set_urls(n->api, n->id, &url, 1, move_on_changed, n);
@@ -147,13 +172,12 @@ static void move_release_url(struct node *n)
 
 /* A volume that was moved to another member's host cannot get that member's URL
  * while it is listed. */
-static bool move_is_url_taken(struct node *n)
+static bool move_is_url_taken(struct node *n, const char *url)
 {
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
     const struct member *other = NULL;
     for (uint32_t i = 0; i < n->members.count; i++) {
         const struct member *m = &n->members.list[i];
-        other = m->id != n->id && member_has_url(m, own->urls[0]) ? m : other;
+        other = m->id != n->id && member_has_url(m, url) ? m : other;
     }
     char *const *urls;
     if (other && node_member_urls(n, other, &urls) &&
@@ -164,8 +188,7 @@ static bool move_is_url_taken(struct node *n)
                                    "run: cofrectl member remove %" PRIx64,
                                    other->id);
         log_error("this member is running at another member's peer URL",
-                  LOG_ID("local-member-id", n->id),
-                  LOG_STR("peer-url", own->urls[0]),
+                  LOG_ID("local-member-id", n->id), LOG_STR("peer-url", url),
                   LOG_STR("what-to-do", command));
         free(command);
     }
@@ -174,27 +197,23 @@ static bool move_is_url_taken(struct node *n)
 
 static void move_begin(struct node *n, const struct member *self)
 {
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    if (move_is_url_taken(n)) {
-        return;
-    }
-    n->host.move.is_under_way = true;
-    n->host.move.is_refused = false;
-    n->host.move.requests_left = 1; /* released below */
-    if (!address_place_equal(self->peer_urls[0], own->urls[0])) {
-        move_send(n, self->peer_urls[0], false, PEER_HOST_PATH,
-                  move_on_old_url);
-    }
-    bool needs_tls =
-        move_is_plain(self) && strncmp(own->urls[0], "https:", 6) == 0;
-    for (uint32_t i = 0; needs_tls && i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        struct url url;
-        if (m != self && node_member_url(n, m, &url)) {
-            move_send(n, url.text, true, "/version", move_on_tls);
+    struct member own = plaintext_choose_urls(n->config, self);
+    if (!move_is_url_taken(n, own.peer_urls[0])) {
+        n->host.move.is_under_way = true;
+        n->host.move.is_refused = false;
+        n->host.move.poll = (struct plaintext_poll){0};
+        n->host.move.requests_left = 1; /* released below */
+        if (!address_place_equal(self->peer_urls[0], own.peer_urls[0])) {
+            n->host.move.requests_left +=
+                node_get(n, self->peer_urls[0], PEER_HOST_PATH,
+                         REQUEST_TIMEOUT_MS, move_on_old_url, n);
         }
+        if (plaintext_is_listed(self) && !plaintext_is_listed(&own)) {
+            move_poll_members(n);
+        }
+        move_end_request(n);
     }
-    move_end_request(n);
+    member_release(&own);
 }
 
 static void move_on_new_url(void *ctx, int err, int status,
@@ -226,56 +245,47 @@ static void move_on_new_url(void *ctx, int err, int status,
     }
 }
 
-static void move_check_urls(struct node *n)
+static void move_check_urls(struct node *n, const struct member *self)
 {
-    const struct url_list *own = &n->config->initial_advertise_peer_urls;
-    const struct member *self = members_find(&n->members, n->id);
-    if (n->host.move.is_under_way || self == NULL ||
-        self->peer_url_count == 0 || !replica_has_leader(n->replica)) {
-        return;
-    }
-    /* Of two copies of a member only one is at the listed URLs, so they do not
-     * overwrite each other's name in turn. */
-    if (!move_has_moved(n, self)) {
+    struct member own = plaintext_choose_urls(n->config, self);
+    if (!move_has_moved(self, &own)) {
+        /* Of two copies of a member only one is at the listed URLs, so they do
+         * not overwrite each other's name in turn. */
         node_publish_again(n);
-        return;
-    }
-    /* The flag may be stale, because etcd ignores it after the first start. */
-    if (address_place_equal(self->peer_urls[0], own->urls[0])) {
+    } else if (address_place_equal(self->peer_urls[0], own.peer_urls[0])) {
         move_begin(n, self);
     } else {
+        /* The flag may be stale, because etcd ignores it after the first start.
+         */
         n->host.move.is_under_way =
-            node_get(n, own->urls[0], PEER_HOST_PATH, REQUEST_TIMEOUT_MS,
+            node_get(n, own.peer_urls[0], PEER_HOST_PATH, REQUEST_TIMEOUT_MS,
                      move_on_new_url, n);
     }
+    member_release(&own);
 }
 
 /* ---- peers without TLS ---- */
 
-/* Until every member is known by an https:// URL, some may still connect
- * without TLS. The URL of a member that has never started may be a typo. */
 static void move_set_plain(struct node *n)
 {
-    bool is_plain = false;
-    for (uint32_t i = 0; i < n->members.count; i++) {
-        const struct member *m = &n->members.list[i];
-        is_plain |=
-            m->name[0] && move_is_plain(m) && !n->config->member_cert_auth;
+    const struct config *c = n->config;
+    bool is_accepted = plaintext_is_accepted(c, &n->members, n->id,
+                                             n->host.rollback.is_under_way);
+    n->certificates.accepts_plaintext = is_accepted;
+    if (plaintext_has_listener(c)) {
+        return; /* the listeners stay as configured */
     }
-    n->certificates.accepts_plaintext = is_plain;
-    const struct url_list *urls = &n->config->listen_peer_urls;
-    for (uint32_t i = 0; i < urls->count; i++) {
-        if (strncmp(urls->urls[i], "http:", 5) == 0) {
-            return; /* the configuration decides */
-        }
-    }
-    for (uint32_t i = 0; i < urls->count; i++) {
-        listener_allow_plain(n->listeners.peer[i], is_plain);
+    for (uint32_t i = 0; i < c->listen_peer_urls.count; i++) {
+        listener_allow_plain(n->listeners.peer[i], is_accepted);
     }
 }
 
 void node_move_tick(struct node *n)
 {
+    const struct member *self = members_find(&n->members, n->id);
     move_set_plain(n);
-    move_check_urls(n);
+    if (!n->host.move.is_under_way && self && self->peer_url_count &&
+        replica_has_leader(n->replica)) {
+        move_check_urls(n, self);
+    }
 }

@@ -13,6 +13,7 @@
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
 #include "server/peers/forward.h"
+#include "server/peers/plaintext.h"
 #include "state.h"
 #include "survey.h"
 
@@ -462,7 +463,9 @@ static void survey_on_tick(void *ctx)
     survey_update_peers(n, now_ms);
     revisions_tick(n);
     bool is_urgent = survey_notice_changes(n);
-    is_urgent |= node_findings_tick(n, survey_make_view(n, &arena));
+    const struct survey_view *view = survey_make_view(n, &arena);
+    plaintext_watch_rollback(&n->host.rollback, view);
+    is_urgent |= node_findings_tick(n, view);
     if (is_urgent) {
         n->survey->hurry_until_ms = now_ms + HURRY_MS;
     }

@@ -72,7 +72,7 @@ restart_plain() { # NUMBER SETTING=VALUE...
     for i in 1 2 3; do
         host_end "$i"
         wait_for 20 on $((i % 3 + 1)) put /while "$i"
-        start "$i" COFRE_HOSTS="$(all 3)" "${TLS[@]}" ETCD_PEER_ALLOW_PLAINTEXT=true
+        start "$i" COFRE_HOSTS="$(all 3)" "${TLS[@]}" ETCD_PEER_ALLOW_PLAINTEXT=$((i == 3))
         wait_for 30 on "$i" put /while "$i"
         wait_for 30 on "$i" endpoint health --cluster
     done
