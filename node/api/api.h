@@ -67,6 +67,10 @@ struct api_callbacks {
      * `refresh`, which is 0 at first, it asks for new reports, and returns 0
      * until they have arrived. May be NULL. */
     uint64_t (*peer_entry_memory)(void *ctx, uint64_t *refresh);
+    /* Whether this member's quota speaks for the cluster. ERR_MISMATCH: at
+     * least half of the voters have a larger one; ERR_AGAIN: not known yet. May
+     * be NULL. */
+    int (*check_quota)(void *ctx);
     /* grpc_server_busy_part(). May be NULL. */
     double (*busy_part)(void *ctx);
     /* A whole snapshot of at least this revision was sent to a client. May be

@@ -174,6 +174,7 @@ int node_services_start(struct node *n)
                       .check_standbys = node_survey_check_standbys,
                       .is_cut_off = node_standby_is_cut_off,
                       .peer_entry_memory = node_survey_entry_memory,
+                      .check_quota = node_survey_check_quota,
                       .busy_part = api_callbacks_busy_part,
                       .backed_up = node_report_backup,
                       .next_request_id = api_callbacks_next_request_id,

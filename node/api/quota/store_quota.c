@@ -3,9 +3,13 @@
  * the whole file, but never less than the uncompressed records, and a request
  * that does not fit raises the NOSPACE alarm through the log, for all members.
  *
- * Both would let one tenant stop all others until an operator steps in. So
- * while any prefix has a quota, free pages do not count, and the request only
- * fails. Long reads then must not keep many of those pages from being reused.
+ * A member whose quota is smaller than that of the others only rejects its own
+ * clients' requests, since the cluster is not full.
+ *
+ * The whole file and the alarm would let one tenant stop all others until an
+ * operator steps in. So while any prefix has a quota, free pages do not count,
+ * and the request only fails. Long reads then must not keep many of those pages
+ * from being reused.
  */
 #include "internal.h"
 
@@ -27,6 +31,13 @@ static void raise_alarm(struct api *a)
     uint64_t self = a->config.member_id;
     if (a->quotas->nospace_busy || api_quota_has_tenants(a) ||
         api_alarm_is_raised(a, self, PB__ALARM_TYPE__NOSPACE)) {
+        return;
+    }
+    const struct api_callbacks *callbacks = &a->config.callbacks;
+    int err =
+        callbacks->check_quota ? callbacks->check_quota(callbacks->ctx) : 0;
+    if (err) {
+        a->calls->has_exceeded_quota = err == ERR_AGAIN; /* at the next tick */
         return;
     }
     a->quotas->nospace_busy = true;

@@ -373,6 +373,34 @@ uint64_t node_survey_entry_memory(void *ctx, uint64_t *refresh)
     return least;
 }
 
+/* Only voters that respond are counted. One that does not report its quota, as
+ * etcd, is taken to have the same. */
+int node_survey_check_quota(void *ctx)
+{
+    struct node *n = ctx;
+    const struct members *ms = node_known_members(n);
+    uint32_t voter_count = 0, larger_count = 0;
+    if (n->survey == NULL || !replica_has_leader(n->replica)) {
+        return ERR_AGAIN;
+    }
+    survey_poll(n);
+    for (uint32_t i = 0; i < ms->count; i++) {
+        const struct survey_peer *p = survey_find(n->survey, ms->list[i].id);
+        if (ms->list[i].is_learner || (p && !survey_is_reachable(p))) {
+            continue;
+        }
+        if (p && !p->is_identified) {
+            return ERR_AGAIN;
+        }
+        const Pbf__Space *store = p && p->report ? p->report->store : NULL;
+        voter_count++;
+        larger_count +=
+            store && (store->limit_bytes == 0 ||
+                      store->limit_bytes > config_quota_bytes(n->config));
+    }
+    return larger_count * 2 >= voter_count ? ERR_MISMATCH : 0;
+}
+
 /* A member that has not responded since this one started is trusted only if the
  * cluster has had limits before. */
 int node_survey_check_limits(void *ctx, struct buf *ret_why)

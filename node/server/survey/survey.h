@@ -16,6 +16,7 @@ void node_survey_stop(struct node *n);
 int node_survey_find_etcd(void *node);
 int node_survey_check_users(void *node, bool adds, struct buf *ret_why);
 uint64_t node_survey_entry_memory(void *node, uint64_t *refresh);
+int node_survey_check_quota(void *node);
 int node_survey_check_limits(void *node, struct buf *ret_why);
 int node_survey_check_standbys(void *node, struct buf *ret_why);
 /* Makes the present reports of the other members outdated. */

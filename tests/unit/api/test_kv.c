@@ -294,6 +294,33 @@ static void quota_first(void **state)
     call_end(&c);
 }
 
+static int quota_verdict;
+
+static int check_quota(void *ctx)
+{
+    return quota_verdict;
+}
+
+static void smaller_quota_raises_no_alarm(void **state)
+{
+    struct grpc_call c;
+    Pb__PutRequest p = PB__PUT_REQUEST__INIT;
+    fake.api->config.quota_bytes = 1;
+    fake.api->config.callbacks.check_quota = check_quota;
+    for (int is_smaller = 1; is_smaller >= 0; is_smaller--) {
+        quota_verdict = ERR_AGAIN;
+        call_init(&c, "/etcdserverpb.KV/Put");
+        call_pb(&c, &p);
+        expect(&c, 8, "etcdserver: mvcc: database space exceeded");
+        call_end(&c);
+        assert_true(list_empty(&fake.proposals));
+        quota_verdict = is_smaller ? ERR_MISMATCH : 0;
+        tick(100);
+        assert_int_equal(count_of(&fake.proposals), !is_smaller);
+    }
+    commit();
+}
+
 /* The store may grow between the admission of a put and its entry. */
 static void quota_at_apply(void **state)
 {
@@ -346,6 +373,7 @@ int main(void)
         TEST(range_newest_and_compaction),
         TEST(quota_first),
         TEST(quota_at_apply),
+        TEST(smaller_quota_raises_no_alarm),
         TEST(compact_physical),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

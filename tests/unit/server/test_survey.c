@@ -1,6 +1,7 @@
 /* When the survey has the reports for a verdict. */
 #include "../test.h"
 
+#include "base/err.h"
 #include "server/member/node.h"
 #include "server/peers/fetch.h"
 #include "server/survey/state.h"
@@ -58,10 +59,42 @@ static void verdict_waits_for_a_dropped_report(void **state)
     }
 }
 
+__typeof__(replica_has_leader) __wrap_replica_has_leader;
+bool __wrap_replica_has_leader(struct replica *r)
+{
+    return true;
+}
+
+static void smaller_quota_does_not_speak_for_the_cluster(void **state)
+{
+    static struct node_survey survey;
+    static struct config config = {.quota_backend_bytes = 4};
+    static struct node n = {.id = SELF, .survey = &survey, .config = &config};
+    static Pbf__Space store;
+    static Pbf__Report report = {.store = &store};
+    char *url = "http://b:2380";
+    for (uint64_t id = SELF; id <= OTHER; id++) {
+        members_put(&n.members, &(struct member){.id = id,
+                                                 .name = "",
+                                                 .peer_urls = &url,
+                                                 .peer_url_count = 1});
+    }
+    connected_ms = 1000;
+    assert_int_equal(node_survey_check_quota(&n), ERR_AGAIN);
+    fetch_done(fetch_ctx, 0, 204, NULL, slice_str(""));
+    assert_int_equal(node_survey_check_quota(&n), 0);
+    survey.peers[0]->report = &report;
+    store.limit_bytes = 4;
+    assert_int_equal(node_survey_check_quota(&n), 0);
+    store.limit_bytes = 64;
+    assert_int_equal(node_survey_check_quota(&n), ERR_MISMATCH);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(verdict_waits_for_a_dropped_report),
+        cmocka_unit_test(smaller_quota_does_not_speak_for_the_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
