@@ -289,15 +289,3 @@ discover_main_site() {
     ETCD_STANDBY_OF=$(main_site_urls)
     export ETCD_STANDBY_OF
 }
-
-# Rejects an even number of hosts when a node without data starts: four hosts tolerate no
-# more failures than three. Standbys do not vote.
-check_count() {
-    [ -z "${ETCD_STANDBY_OF:-}" ] || return 0
-    ! is_true "${COFRE_ALLOW_EVEN_HOSTS:-}" || return 0
-    count=$(echo "$hosts" | grep -c . || true)
-    [ "$count" = 0 ] || [ $((count % 2)) = 1 ] || [ -n "${ETCD_WITNESS:-}" ] ||
-        refuse "$list contains $count hosts: use $((count - 1)) or $((count + 1))," \
-            "because $count hosts tolerate no more failures than $((count - 1)), or set" \
-            "COFRE_WITNESS to storage that all hosts can reach"
-}

@@ -90,7 +90,9 @@ esac
 [ -z "${COFRE_SERVICE:-}" ] || replica_look
 rm -f "$data/left" "$data/leaving"
 check_settings
-[ -e "$data/member" ] || check_count
+# The node does not bootstrap a cluster if this number is even.
+[ -e "$data/member" ] || [ -n "${ETCD_WITNESS:-}" ] || is_true "${COFRE_ALLOW_EVEN_HOSTS:-}" ||
+    export COFRE_LISTED_COUNT=$(($(list_hosts | wc -w)))
 # A rollback to etcd leaves a directory with this name.
 if [ -f "$data/restored" ]; then
     [ ! -e "$data/member" ] || say "the restore job $(cat "$data/restored")"

@@ -315,6 +315,7 @@ formation_form(struct formation *f, const struct formation_report *reports,
                struct buf *why)
 {
     const struct formation_volumes before = f->bootstrap_members;
+    bool is_even = f->listed_count && f->listed_count % 2 == 0;
     if (round->differing.size) {
         buf_append_str(why, "these hosts have a different node list, token or "
                             "COFRE_RESTORE setting:");
@@ -325,8 +326,20 @@ formation_form(struct formation *f, const struct formation_report *reports,
             why,
             "this node has no data and found no running cluster; waiting for");
         buf_append_slice(why, buf_slice(&round->missing));
-    } else if (formation_is_first(f, f->self)) {
+    } else if (formation_is_first(f, f->self) && !is_even) {
         formation_choose(f, round, now_ms, why);
+    }
+    if (is_even) {
+        uint32_t count = f->listed_count;
+        buf_printf(why,
+                   "%snot bootstrapping a new cluster, because the host list "
+                   "contains %" PRIu32 " hosts: use %" PRIu32 " or %" PRIu32
+                   ", because %" PRIu32 " hosts tolerate no more failures than "
+                   "%" PRIu32 ", or set COFRE_WITNESS to storage that all "
+                   "hosts can reach",
+                   why->size ? "; " : "", count, count - 1, count + 1, count,
+                   count - 1);
+        return FORMATION_WAIT;
     }
     if (!formation_is_first(f, f->self) && round->heard) {
         f->bootstrap_members = *round->heard;
@@ -433,6 +446,126 @@ formation_find_self(const struct formation *f,
     return by_name;
 }
 
+/* Whether the settings name another host of the cluster. If not, this host
+ * knows the cluster only from a call, or from its former data. */
+static bool formation_lists_cluster(const struct formation *f,
+                                    const struct formation_report *cluster)
+{
+    for (uint32_t i = 0; i < cluster->members.count; i++) {
+        const struct member *host =
+            formation_find_host(f->expected, &cluster->members.list[i]);
+        if (host && host != f->self) {
+            return true;
+        }
+    }
+    return cluster != f->caller;
+}
+
+/* The IDs of the first members are derived from their URLs and the token, so
+ * they vouch for this host's token whatever flags the members have now. */
+static bool formation_has_founder(const struct formation *f,
+                                  const struct members *ms)
+{
+    for (uint32_t i = 0; i < f->expected->count; i++) {
+        uint64_t id = f->expected->list[i].id;
+        if (members_find(ms, id) || members_is_removed(ms, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The token that the members at this host's site report; each site may have
+ * its own. NULL: none is known, or they differ, as they may after a migration,
+ * since etcd ignores the flag of a member that joins or has data. */
+static const char *formation_site_token(const struct formation *f,
+                                        const struct formation_report *reports,
+                                        uint64_t cluster_id)
+{
+    const char *token = NULL;
+    for (uint32_t i = 0; i <= f->expected->count; i++) {
+        bool is_caller = i == f->expected->count;
+        const struct formation_report *r = is_caller ? f->caller : &reports[i];
+        bool is_near =
+            is_caller ? !f->self->is_standby
+                      : f->expected->list[i].is_standby == f->self->is_standby;
+        if (r == NULL || r->token == NULL || !is_near ||
+            r->has_other_site != f->self->is_standby ||
+            r->members.cluster_id != cluster_id) {
+            continue;
+        }
+        if (token && strcmp(token, r->token) != 0) {
+            return NULL;
+        }
+        token = r->token;
+    }
+    return token;
+}
+
+/* Whether this host's settings are meant for d->cluster, in which it would
+ * replace `old`, or be added if that is NULL. Otherwise sets d->why. */
+static bool formation_belongs(struct formation *f,
+                              const struct formation_report *reports,
+                              const struct member *old,
+                              struct formation_decision *d)
+{
+    const struct members *ms = &d->cluster->members;
+    const char *own = f->token ? f->token : FORMATION_DEFAULT_TOKEN;
+    const char *theirs = formation_site_token(f, reports, ms->cluster_id);
+    bool is_listed = formation_lists_cluster(f, d->cluster);
+    /* A host that lists the cluster need not repeat its token. */
+    if (theirs && strcmp(own, theirs) != 0 && (f->token || !is_listed) &&
+        !formation_has_founder(f, ms)) {
+        buf_printf(&d->why,
+                   "not joining the cluster of %s, because its token is "
+                   "\"%s\" and this node's is \"%s\": to join it, set "
+                   "--initial-cluster-token to its token",
+                   formation_name_of(f, reports, d->cluster), theirs, own);
+    } else if (!is_listed && old && old->name[0] &&
+               strcmp(old->name, f->self->name) != 0) {
+        buf_printf(&d->why,
+                   "not joining the cluster of a connecting host, because this "
+                   "node lists none of its hosts, and is named %s instead of "
+                   "%s: to join it, list its hosts",
+                   f->self->name, old->name);
+        f->is_stranger = true;
+    } else if (!is_listed && old == NULL && f->is_stranger) {
+        buf_append_str(&d->why, "the old cluster no longer lists this host; "
+                                "restart this node to start a new cluster");
+        return false;
+    } else {
+        return true;
+    }
+    if (is_listed || old == NULL) {
+        buf_append_str(&d->why, "; to start a new cluster, stop the old one or "
+                                "list other hosts");
+    } else {
+        buf_printf(&d->why,
+                   "; to start a new cluster, go to a host of the old one and "
+                   "run: cofrectl member remove %" PRIx64,
+                   old->id);
+    }
+    buf_append_str(&d->why, "; then restart this node");
+    return false;
+}
+
+bool formation_fits_quota(uint64_t quota_bytes, uint64_t store_bytes,
+                          uint64_t their_quota_bytes, struct buf *why)
+{
+    /* A cluster that is full by its own quota still has to be repaired. */
+    if (quota_bytes == 0 || store_bytes < quota_bytes ||
+        (their_quota_bytes && their_quota_bytes <= quota_bytes)) {
+        return true;
+    }
+    buf_printf(why,
+               "not joining the cluster, because its store exceeds this node's "
+               "quota of %" PRIu64 " bytes: set --quota-backend-bytes=%" PRId64
+               ", as on the other members, and restart this node",
+               quota_bytes,
+               their_quota_bytes ? (int64_t)their_quota_bytes : -1);
+    return false;
+}
+
 /* A host that is not in the cluster yet. Voters at two sites would make writes
  * depend on the link between them, so only an operator brings that about. */
 static enum formation_action formation_add(const struct formation *f,
@@ -463,8 +596,7 @@ static enum formation_action formation_add(const struct formation *f,
 }
 
 static enum formation_action
-formation_join(const struct formation *f,
-               const struct formation_report *reports,
+formation_join(struct formation *f, const struct formation_report *reports,
                struct formation_decision *d)
 {
     const struct member *m =
@@ -487,6 +619,9 @@ formation_join(const struct formation *f,
             d->first_members = &d->cluster->members;
             return FORMATION_BOOTSTRAP;
         }
+    }
+    if (!formation_belongs(f, reports, m, d)) {
+        return FORMATION_WAIT;
     }
     if (!d->cluster->has_leader) {
         buf_printf(

@@ -19,6 +19,10 @@
  * backups and reports the state that it can restore. The host with the newest
  * state makes a cluster of one member from it, and the others join.
  *
+ * A host joins a cluster, or replaces one of its members, only if its settings
+ * are meant for that cluster. Members keep calling the address of a member that
+ * has gone, and that host may have been set up for something else.
+ *
  * A standby host never bootstraps. It joins as a standby, unless all voters are
  * at its own site, as they are after a recovery there.
  */
@@ -61,6 +65,8 @@ struct formation_backup {
     int64_t revision; /* 0: the host has no backup */
     int64_t time_s;   /* Unix time; 0: not known */
 };
+
+#define FORMATION_DEFAULT_TOKEN "etcd-cluster"
 
 /* What a host reports of itself. */
 struct formation_report {
@@ -108,6 +114,10 @@ struct formation {
     const struct members *expected;
     const struct member *self; /* this host's element of `expected` */
     char *expects;
+    const char *token; /* --initial-cluster-token; NULL: it has its default */
+    /* The number of listed hosts, which has to be odd for a bootstrap; 0: any
+     * number will do. */
+    uint32_t listed_count;
     bool restores; /* the new cluster begins with a backup */
     struct formation_backup backup;
     uint64_t volume;
@@ -126,6 +136,9 @@ struct formation {
     bool has_moved_away;
     /* A report or the former members show that there are two sites. */
     bool has_seen_standby;
+    /* A cluster has called this host by another name. Once that member is
+     * removed, nothing else shows that this host must not join. */
+    bool is_stranger;
     /* The report of the member that has connected, or of a former one; NULL:
      * none. */
     const struct formation_report *caller;
@@ -167,6 +180,11 @@ struct formation_decision {
 void formation_decide(struct formation *f,
                       const struct formation_report *reports, uint64_t now_ms,
                       struct formation_decision *ret);
+
+/* Whether a host whose quota is `quota_bytes` may join a member that reports
+ * the other two figures. A quota of 0 has no limit. Otherwise sets `why`. */
+bool formation_fits_quota(uint64_t quota_bytes, uint64_t store_bytes,
+                          uint64_t their_quota_bytes, struct buf *why);
 
 /* ---- formation_compare.c: two hosts with data ---- */
 enum formation_relation {

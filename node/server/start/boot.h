@@ -110,6 +110,9 @@ int boot_leave_bootstrap_members(struct node *n);
 int boot_join(struct node *n, const struct members *own,
               const struct member *self);
 int boot_check_learners(const struct node *n, int64_t count);
+/* Asks the member at this peer URL whether its store fits into this node's
+ * quota; true if it does not tell. Otherwise sets `why`. */
+bool boot_fits_quota(struct node *n, const char *url, struct buf *why);
 
 /* boot_force.c */
 /* --force-new-cluster: appends entries that remove the other members, except

@@ -5,6 +5,7 @@
  * a snapshot.
  *
  *   GET /members of one peer -> match the members by URLs
+ *   -> GET its report, for the size of the store
  *   -> GET /downgrade/enabled -> GET /version of all peers
  *   -> create an empty log with these ids
  */
@@ -17,6 +18,9 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "boot.h"
+#include "formation/formation.h"
+#include "server/survey/records.h"
+#include "server/survey/survey.h"
 
 enum {
     OWN_MAJOR = 3,
@@ -51,8 +55,9 @@ static const char **boot_join_peer_urls(const struct members *ms, uint64_t self,
     return list;
 }
 
+/* *ret_url, which has responded, is borrowed from `own`. */
 static int boot_join_fetch_members(struct node *n, const struct members *own,
-                                   struct members *ret)
+                                   struct members *ret, const char **ret_url)
 {
     uint32_t count;
     const char **urls = boot_join_peer_urls(own, n->id, &count);
@@ -71,6 +76,7 @@ static int boot_join_fetch_members(struct node *n, const struct members *own,
                      LOG_STR("error", why ? why : net_err_text(err)));
         } else {
             ret->cluster_id = q.cluster_id;
+            *ret_url = urls[i];
         }
         buf_release(&q.body);
     }
@@ -193,6 +199,44 @@ int boot_check_learners(const struct node *n, int64_t count)
                : 0;
 }
 
+/* ---- the quota ---- */
+
+bool boot_fits_quota(struct node *n, const char *url, struct buf *why)
+{
+    struct boot_response q;
+    Pbf__Report *r = boot_fetch(n, url, "GET", NODE_REPORT_PATH, NULL, &q) == 0
+                         ? survey_report_decode(buf_slice(&q.body))
+                         : NULL;
+    buf_release(&q.body);
+    if (r == NULL) {
+        return true;
+    }
+    bool fits =
+        r->store == NULL ||
+        formation_fits_quota(config_quota_bytes(n->config),
+                             r->store->used_bytes, r->store->limit_bytes, why);
+    pbf__report__free_unpacked(r, NULL);
+    return fits;
+}
+
+/* A voter counts from the time it is added. If the running ones are no majority
+ * without it, staying out would stop their writes. */
+static int boot_join_check_quota(struct node *n, const struct members *ms,
+                                 const char *url)
+{
+    uint32_t voter_count = 0, started_count = 0;
+    for (uint32_t i = 0; i < ms->count; i++) {
+        voter_count += !ms->list[i].is_learner;
+        started_count += !ms->list[i].is_learner && ms->list[i].name[0];
+    }
+    struct buf why = BUF_INIT(TEXT_MAX);
+    int err = started_count * 2 <= voter_count || boot_fits_quota(n, url, &why)
+                  ? 0
+                  : boot_join_refuse("the quota is too small", buf_text(&why));
+    buf_release(&why);
+    return err;
+}
+
 /* ---- versions ---- */
 
 /* The minor cluster version in a response to GET /version; -1: not decided,
@@ -263,9 +307,13 @@ int boot_join(struct node *n, const struct members *own,
     struct members theirs = {0};
     /* id derived from its URLs; boot_join_match() sets the real one */
     n->id = self->id;
-    int err = boot_join_fetch_members(n, own, &theirs);
+    const char *url = NULL;
+    int err = boot_join_fetch_members(n, own, &theirs, &url);
     if (err == 0) {
         err = boot_join_match(n, own, self, &theirs);
+    }
+    if (err == 0) {
+        err = boot_join_check_quota(n, &theirs, url);
     }
     if (err == 0) {
         err = boot_join_check_versions(n, &theirs);

@@ -149,6 +149,12 @@ static int form_begin(struct form *f)
     const char *restore = getenv(NODE_RESTORE);
     s->restores = restore && restore[0];
     s->backup = form_read_backup();
+    if (strcmp(c->initial_cluster_token, FORMATION_DEFAULT_TOKEN) != 0) {
+        s->token = c->initial_cluster_token;
+    }
+    /* cofre-start sets this variable, unless an even number is intended. */
+    const char *count = getenv("COFRE_LISTED_COUNT");
+    s->listed_count = count ? (uint32_t)strtoul(count, NULL, 10) : 0;
     formation_expect(&f->expected, c->initial_cluster_token, s->restores,
                      &expects);
     /* The other hosts then do not bootstrap either. */
@@ -518,6 +524,21 @@ static int form_restore(struct form *f)
     return ERR_INVALID;
 }
 
+/* Turns a decision to join into a wait if the store exceeds the quota. */
+static void form_check_quota(struct form *f, struct formation_decision *d)
+{
+    if (d->action != FORMATION_ADD && d->action != FORMATION_ADD_STANDBY &&
+        d->action != FORMATION_REPLACE) {
+        return;
+    }
+    const struct member *host =
+        d->cluster == &f->caller ? &f->caller_host
+                                 : &f->expected.list[d->cluster - f->reports];
+    if (!boot_fits_quota(f->node, host->peer_urls[0], &d->why)) {
+        d->action = FORMATION_WAIT;
+    }
+}
+
 /* One round. 0: this host can start; ERR_AGAIN: not yet. */
 static int form_step(struct form *f)
 {
@@ -530,6 +551,7 @@ static int form_step(struct form *f)
         f->node->state.bootstrap_members = f->state.bootstrap_members;
         err = node_state_save(f->node);
     }
+    form_check_quota(f, &d);
     if (d.why.size) {
         form_log(f, mem_strdup(buf_text(&d.why)));
     }

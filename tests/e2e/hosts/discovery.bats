@@ -35,7 +35,8 @@ teardown_file() {
 @test "a host that has lost its data, and all hosts off at once" {
     host_end 2
     rm -r "$DIR/2"
-    start 2 COFRE_HOSTS="$(all 3)"
+    # An even list does not stand in the way of a repair.
+    start 2 COFRE_HOSTS="$(all 4)"
     wait_for 60 value 2 /first 1
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
     local i
@@ -108,7 +109,6 @@ refuses_with_data() { # TEXT SETTING=VALUE...
     refuses "COFRE_HOSTS contains $NET.2 more than once" COFRE_HOSTS="$hosts,$NET.2"
     refuses "COFRE_HOSTS contains x more than once" \
         COFRE_HOSTS="x=$NET.1,x=$NET.2,$NET.4"
-    refuses "contains 4 hosts: use 3 or 5" COFRE_HOSTS="$(all 4)"
     refuses "cannot be localhost: other hosts cannot reach a loopback address" \
         COFRE_HOSTS="localhost,$NET.1,$NET.4"
     refuses "99999 is not a valid port" COFRE_HOSTS="$NET.4:99999"
@@ -140,6 +140,13 @@ refuses_with_data() { # TEXT SETTING=VALUE...
     wait_for 30 on 4 put /here 1
     run ! in_ns hub "$COFRECTL" --endpoints="$NET.4:2379" \
         --command-timeout=1s get /here
+}
+
+@test "an even number of hosts does not bootstrap" {
+    host_end 4
+    rm -r "$DIR/4"
+    start 4 COFRE_HOSTS="$NET.4,$NET.99"
+    wait_for 30 grep -q "contains 2 hosts: use 1 or 3" "$DIR/4.log"
 }
 
 @test "another program on a peer port, and two names of one host: the log names the cause" {

@@ -35,12 +35,9 @@ draw_host() {
     host=${live[drawn]}
 }
 
-# cofre-start refuses an even number of hosts without a witness, so the list then has one that is
-# not set up yet.
 boot() { # NUMBER
     local i list='' settings=()
     for i in "${live[@]}"; do list+=,${address[i]}; done
-    ((${#live[@]} % 2)) || [ -n "$has_witness" ] || list+=,$NET.99
     [ -z "$has_witness" ] || settings+=(COFRE_WITNESS="$DIR/nas/cofre")
     case $tls in
     on) settings+=(ETCD_PEER_CERT_FILE="$DIR/node.pem" ETCD_PEER_KEY_FILE="$DIR/node.key"

@@ -177,6 +177,28 @@ static void moved_away(struct situation *s)
     s->f.has_moved_away = true;
 }
 
+static void even_list(struct situation *s)
+{
+    s->f.listed_count = 4;
+}
+
+static void other_token(struct situation *s)
+{
+    at_its_url(s);
+    s->f.token = "trial";
+    s->reports[0].token = s->reports[2].token = "production";
+}
+
+/* The members of b's former cluster call it. They do not report a token. */
+static void called_by_strangers(struct situation *s)
+{
+    s->own = (struct formation_report){
+        .state = FORMATION_MEMBER, .members.cluster_id = 8, .has_leader = true};
+    put(&s->own.members, 21, "x", "http://x:1", true);
+    put(&s->own.members, 22, "y", "http://b:1", true);
+    s->f.caller = &s->own;
+}
+
 static const struct {
     const char *row;
     void (*set)(struct situation *s);
@@ -189,6 +211,12 @@ static const struct {
     {"none | list another initial member at its URL",
      other_bootstrap_member_at_its_url, FORMATION_REPLACE, ""},
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
+    {"none | are all waiting, but their number is even", even_list,
+     FORMATION_WAIT, "contains 4 hosts: use 3 or 5"},
+    {"none | have another token", other_token, FORMATION_WAIT,
+     "its token is \"production\""},
+    {"none | are not in its list, and call it by another name",
+     called_by_strangers, FORMATION_WAIT, "cofrectl member remove 16"},
     {"none | list its name at another URL", at_another_url, FORMATION_WAIT,
      "cofrectl member remove c"},
     {"none | list another host under its name", renamed_by_a_copy,
@@ -294,6 +322,72 @@ static enum formation_action decide(struct situation *s, uint64_t now_ms,
     assert_non_null(strstr(buf_text(&d.why), part_of_why));
     buf_release(&d.why);
     return d.action;
+}
+
+static void even_list_still_repairs(void **state)
+{
+    struct situation s;
+    begin(&s);
+    at_its_url(&s);
+    even_list(&s);
+    assert_int_equal(decide(&s, 1, ""), FORMATION_REPLACE);
+    end(&s);
+}
+
+static void tokens_that_may_differ(void **state)
+{
+    enum { UNSET, UNREPORTED, MIXED, FOUNDER, STANDBY, TAKEN_OVER, COUNT };
+    for (int i = 0; i < COUNT; i++) {
+        struct situation s;
+        begin(&s);
+        other_token(&s);
+        if (i == UNSET) {
+            s.f.token = NULL;
+        } else if (i == UNREPORTED) {
+            s.reports[0].token = s.reports[2].token = NULL;
+        } else if (i == MIXED) {
+            s.reports[2].token = "stale";
+        } else if (i == FOUNDER) {
+            members_remove(&s.reports[0].members, s.f.self->id);
+        } else if (i == STANDBY) {
+            s.expected.list[SELF].is_standby = true;
+        } else {
+            s.reports[0].has_other_site = s.reports[2].has_other_site = true;
+        }
+        assert_int_equal(decide(&s, 1, ""), FORMATION_REPLACE);
+        end(&s);
+    }
+}
+
+static void unlisted_cluster_needs_name_and_token(void **state)
+{
+    struct situation s;
+    begin(&s);
+    called_by_strangers(&s);
+    assert_int_equal(decide(&s, 1, "named b instead of y"), FORMATION_WAIT);
+    members_remove(&s.own.members, 22);
+    assert_int_equal(decide(&s, 1, "no longer lists"), FORMATION_WAIT);
+    end(&s);
+    begin(&s);
+    called_by_strangers(&s);
+    put(&s.own.members, 22, "b", "http://b:1", true);
+    s.own.token = "production";
+    assert_int_equal(decide(&s, 1, "its token is"), FORMATION_WAIT);
+    s.f.token = "production";
+    assert_int_equal(decide(&s, 2, ""), FORMATION_REPLACE);
+    end(&s);
+}
+
+static void quota_has_to_hold_the_store(void **state)
+{
+    struct buf why = BUF_INIT(1000);
+    assert_true(formation_fits_quota(0, 12, 64, &why));
+    assert_true(formation_fits_quota(16, 12, 64, &why));
+    assert_true(formation_fits_quota(8, 12, 8, &why)); /* a full cluster */
+    assert_false(formation_fits_quota(4, 12, 64, &why));
+    assert_non_null(strstr(buf_text(&why), "--quota-backend-bytes=64"));
+    assert_false(formation_fits_quota(4, 12, 0, &why));
+    buf_release(&why);
 }
 
 /* The first host chooses the bootstrap_members after five seconds, and not
@@ -480,6 +574,10 @@ int main(void)
         cmocka_unit_test(bootstrap_members),
         cmocka_unit_test(bootstrap_member_adopts_the_first_list),
         cmocka_unit_test(emptied_host_of_the_old_site_waits),
+        cmocka_unit_test(even_list_still_repairs),
+        cmocka_unit_test(tokens_that_may_differ),
+        cmocka_unit_test(unlisted_cluster_needs_name_and_token),
+        cmocka_unit_test(quota_has_to_hold_the_store),
         cmocka_unit_test(newest_backup_restores),
         cmocka_unit_test(restore_needs_all_reports),
         cmocka_unit_test(first_host_restores_with_older_versions),
