@@ -89,12 +89,10 @@ struct formation_report {
     int64_t changed_s; /* Unix time of the last change; 0: not known */
     bool has_other_site; /* it runs with --standby-of */
     /* cofre 0.6 and earlier report none of the following. */
-    char *token;          /* its --initial-cluster-token; NULL: not reported */
-    uint64_t store_bytes; /* what counts toward the quota */
+    char *token;      /* its --initial-cluster-token; NULL: not reported */
     bool has_log_end; /* it reports the rest, and takes part in recoveries */
     uint64_t last_term, last_index; /* the last entry of its log */
     bool lacks_store;
-    bool has_witness; /* its cluster has or needs one */
     /* The member that it has agreed to recover from, possibly itself; 0: none.
      */
     uint64_t survivor;

@@ -49,11 +49,9 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
     if (r->has_log_end) {
         buf_printf(out,
                    ",\"last_term\":\"%" PRIx64 "\",\"last_index\":\"%" PRIx64
-                   "\",\"store_bytes\":\"%" PRIx64 "\",\"survivor\":\"%" PRIx64
-                   "\",\"store\":%s,\"witness\":%s",
-                   r->last_term, r->last_index, r->store_bytes, r->survivor,
-                   r->lacks_store ? "false" : "true",
-                   r->has_witness ? "true" : "false");
+                   "\",\"survivor\":\"%" PRIx64 "\",\"store\":%s",
+                   r->last_term, r->last_index, r->survivor,
+                   r->lacks_store ? "false" : "true");
     }
     char history[HISTORY_TEXT_SIZE];
     struct bytes *lineage = lineage_encode(&r->lineage);
@@ -160,11 +158,8 @@ static int formation_read_member(const json_t *root, const char *members,
     r->has_log_end = json_object_get(root, "last_index") != NULL;
     r->last_term = formation_read_number(json_object_get(root, "last_term"));
     r->last_index = formation_read_number(json_object_get(root, "last_index"));
-    r->store_bytes =
-        formation_read_number(json_object_get(root, "store_bytes"));
     r->survivor = formation_read_number(json_object_get(root, "survivor"));
     r->lacks_store = json_is_false(json_object_get(root, "store"));
-    r->has_witness = json_is_true(json_object_get(root, "witness"));
     return err;
 }
 

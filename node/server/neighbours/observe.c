@@ -110,9 +110,6 @@ struct formation_report node_own_report(struct node *n)
         .changed_s = last.to_s,
         .has_other_site = n->config->standby_of.count > 0,
         .token = n->config->initial_cluster_token,
-        .store_bytes = n->store.mvcc && !n->repair.lacks_store
-                           ? api_store_bytes_needed(n->api)
-                           : 0,
         .has_log_end = true,
         .last_term = replica_status(n->replica)->last_term,
         .last_index = replica_status(n->replica)->last_index,
