@@ -52,7 +52,6 @@ static void checks_force(struct world *w, uint32_t host)
     EACH_NUMBER(i) {
         if (i != host && w->hosts[i].agreed & present &&
             checks_ended_history(w, i) == h->data.history &&
-            h->declared_lost != i + 1 &&
             !(w->declared_lost & (BIT(i) | BIT(host)))) {
             model_fail("begins a second recovery", host);
         }
@@ -92,9 +91,8 @@ static void checks_give_up(const struct world *w, uint32_t host,
 void checks_action(struct world *w, uint32_t host,
                    const struct member_decision *d)
 {
-    uint8_t lost = w->hosts[host].declared_lost;
-    if (d->action == MEMBER_CLAIM && lost && d->id == lost) {
-        w->declared_lost |= BIT(lost - 1);
+    if (d->action == MEMBER_CLAIM) {
+        w->declared_lost |= w->hosts[host].declared_lost;
     } else if (d->action == MEMBER_FORCE) {
         checks_force(w, host);
     } else if (d->action == MEMBER_STOP_REMOVED ||
@@ -136,11 +134,13 @@ static bool checks_recover(struct world *w, uint32_t host, uint8_t lost)
             }
         }
     }
-    const char *option = strstr(model_refusal, "--lost h");
+    uint8_t advised = lost;
+    for (const char *at = strstr(model_refusal, "--lost");
+         at && (at = strchr(at, 'h')); at++) {
+        advised |= BIT(at[1] - '1');
+    }
     return w->hosts[host].recovers ||
-           (option && !lost &&
-            checks_recover(w, host,
-                           (uint8_t)(option[strlen("--lost h")] - '0')));
+           (advised != lost && checks_recover(w, host, advised));
 }
 
 static bool checks_is_member(const struct world *w, uint32_t host)
@@ -164,7 +164,7 @@ static void checks_remedy_without(struct world w, uint8_t lost)
     }
     EACH_NUMBER(i) {
         if (!has_leader && checks_is_member(&w, i)) {
-            has_leader = checks_recover(&w, i, NOBODY);
+            has_leader = checks_recover(&w, i, 0);
         }
     }
     if (has_data && !has_leader) {

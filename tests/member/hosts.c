@@ -172,6 +172,16 @@ static struct sighting model_sight(const struct world *w, uint32_t from,
     return s;
 }
 
+static void model_list_names(uint8_t hosts, char ret[MEMBER_NAME_SIZE])
+{
+    *ret = '\0';
+    EACH_NUMBER(i) {
+        if (hosts & BIT(i)) {
+            ret = stpcpy(stpcpy(ret, names[i]), ",");
+        }
+    }
+}
+
 /* The view is valid until the next call. */
 static struct member_view *model_make_view(const struct world *w, uint32_t host,
                                            const struct sighting *seen)
@@ -199,9 +209,7 @@ static struct member_view *model_make_view(const struct world *w, uint32_t host,
         .request = {.kind = h->request, .is_confirmed = true},
         .copy_age = "",
     };
-    if (h->declared_lost) {
-        strcpy(v.request.lost, names[h->declared_lost - 1]);
-    }
+    model_list_names(h->declared_lost, v.request.lost);
     EACH_NUMBER(i) {
         if (i != host) {
             struct member_host *o = &others[v.host_count++];
@@ -221,7 +229,7 @@ static struct member_view *model_make_view(const struct world *w, uint32_t host,
 void model_end_request(struct world *w, uint32_t host)
 {
     struct host *h = &w->hosts[host];
-    h->request = h->declared_lost = h->claims = h->claim_lost = h->missed = 0;
+    h->request = h->declared_lost = h->claims = h->missed = 0;
     memset(h->seen, 0, sizeof h->seen);
 }
 
@@ -322,7 +330,6 @@ static bool model_execute(struct world *w, uint32_t host,
         return false;
     case MEMBER_CLAIM:
         h->claims = true;
-        h->claim_lost = (uint8_t)d->id;
         model_forget_reports(h);
         return true;
     case MEMBER_PLEDGE:
@@ -371,6 +378,7 @@ static void model_decide(struct world *w, uint32_t host,
 {
     static struct formation_report claim;
     static struct member_list list;
+    char lost[MEMBER_NAME_SIZE];
     for (bool continues = w->hosts[host].data.exists; continues;) {
         struct member_view *v = model_make_view(w, host, seen);
         struct member_decision d;
@@ -379,7 +387,8 @@ static void model_decide(struct world *w, uint32_t host,
             const struct sighting s = model_sight(w, host, claimant);
             model_make_report(w, claimant, &s, &list, &claim);
             v->claim = &claim;
-            v->claim_lost = w->hosts[claimant].claim_lost;
+            model_list_names(w->hosts[claimant].declared_lost, lost);
+            v->claim_lost = lost;
         }
         member_decide(v, &d);
         continues = model_execute(w, host, v, &d);

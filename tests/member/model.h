@@ -45,7 +45,8 @@ struct host {
     struct data data;
     uint8_t recovers, removal, rejected_history;
     /* The command that is running. */
-    uint8_t request, declared_lost, claims, claim_lost;
+    uint8_t request, claims;
+    uint8_t declared_lost; /* the set of hosts in --lost */
     struct sighting seen[HOSTS_MAX];
     /* For the checks: the hosts that were down, cut off or changed at some time
      * during the command, and those that took part in this host's recovery. */

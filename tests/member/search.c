@@ -163,15 +163,14 @@ static void search_command(struct world *w, uint32_t host,
 /* Any command may be run on any host at any time. */
 static void search_commands(const struct world *w, uint32_t host)
 {
-    STEP("cofre-leave", host, 0,
-         search_command(&next, host, MEMBER_LEAVE, NOBODY));
+    STEP("cofre-leave", host, 0, search_command(&next, host, MEMBER_LEAVE, 0));
     STEP("cofre-recover --yes", host, 0,
-         search_command(&next, host, MEMBER_RECOVER, NOBODY));
+         search_command(&next, host, MEMBER_RECOVER, 0));
     EACH_NUMBER(i) {
         /* For other hosts, the option has no effect. */
         if (i != host && (w->hosts[i].claims || w->hosts[i].agreed)) {
             STEP("cofre-recover --yes --lost", host, i,
-                 search_command(&next, host, MEMBER_RECOVER, (uint8_t)(i + 1)));
+                 search_command(&next, host, MEMBER_RECOVER, (uint8_t)BIT(i)));
         }
     }
 }

@@ -43,8 +43,8 @@ struct member_request {
     enum member_request_kind kind;
     uint64_t id;       /* the response repeats it */
     bool is_confirmed; /* RECOVER: without this, it only gets the verdict */
-    /* RECOVER: the name or ID of a member that has begun a recovery, and that
-     * the operator declares lost; "": none. */
+    /* RECOVER: the members that have begun a recovery, and that the operator
+     * declares lost, as names or IDs separated by commas. */
     char lost[MEMBER_NAME_SIZE];
     /* LEAVE: the StatefulSet that is being reduced to `replicas` pods; "":
      * none. */
@@ -106,9 +106,9 @@ struct member_view {
     /* For the verdict on a standby: how old its copy is, as a sentence. */
     const char *copy_age;
     /* The report of a member that asks this one to agree to its recovery; NULL:
-     * none. Its operator has declared the member `claim_lost` lost. */
+     * none. `claim_lost` is the `lost` of its request. */
     const struct formation_report *claim;
-    uint64_t claim_lost;
+    const char *claim_lost;
 };
 
 enum member_action {
@@ -120,7 +120,7 @@ enum member_action {
     MEMBER_SUPERSEDE,    /* restart with an empty log, as the same member */
     MEMBER_YIELD,        /* restart, and join the cluster of `host` */
     /* Recoveries. */
-    MEMBER_CLAIM,  /* ask the others to agree; `id`: as view.claim_lost */
+    MEMBER_CLAIM,  /* ask the others to agree */
     MEMBER_PLEDGE, /* store `id` as the survivor; 0 releases the pledge */
     MEMBER_FORCE,  /* restart as a new history */
     MEMBER_FOLLOW, /* keep the data, and continue in the history of `host` */

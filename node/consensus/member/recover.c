@@ -55,6 +55,38 @@ static bool recover_is_other(const struct member_view *v,
     EACH_HOST(h, v)      \
         if (h->contact == MEMBER_REPORTED && recover_is_other(v, &h->report))
 
+static const char *recover_name(const struct members *ms, uint64_t id,
+                                char ret_id[ID_TEXT_SIZE])
+{
+    const struct member *m = members_find(ms, id);
+    snprintf(ret_id, ID_TEXT_SIZE, "%" PRIx64, id);
+    return m && m->name[0] ? m->name : ret_id;
+}
+#define NAME_IN(ms, id) recover_name(ms, id, (char[ID_TEXT_SIZE]){0})
+#define NAME_OF(r) NAME_IN(&(r)->members, (r)->member_id)
+
+static bool recover_lists(const char *list, const char *word)
+{
+    for (const char *at = list; *at; at += strspn(at, ", ")) {
+        size_t size = strcspn(at, ", ");
+        if (size == strlen(word) && strncmp(at, word, size) == 0) {
+            return true;
+        }
+        at += size;
+    }
+    return false;
+}
+
+/* Whether the operator has declared the member lost, and it is not running. */
+static bool recover_is_declared_lost(const struct member_view *v,
+                                     const char *lost, uint64_t id)
+{
+    char id_text[ID_TEXT_SIZE];
+    const char *name = recover_name(&v->own->members, id, id_text);
+    return (recover_lists(lost, name) || recover_lists(lost, id_text)) &&
+           member_find_running(v, id) == NULL;
+}
+
 /* ---- pledges ---- */
 
 /* A silent survivor may be restarting, so only a report ends its claim. */
@@ -86,7 +118,7 @@ static bool recover_accepts_claim(const struct member_view *v)
         return recover_wins_tie(claim, own);
     }
     return own->survivor == 0 || own->survivor == claim->member_id ||
-           own->survivor == v->claim_lost;
+           recover_is_declared_lost(v, v->claim_lost, own->survivor);
 }
 
 bool member_decide_pledge(const struct member_view *v,
@@ -103,16 +135,6 @@ bool member_decide_pledge(const struct member_view *v,
 }
 
 /* ---- the verdict ---- */
-
-static const char *recover_name(const struct members *ms, uint64_t id,
-                                char ret_id[ID_TEXT_SIZE])
-{
-    const struct member *m = members_find(ms, id);
-    snprintf(ret_id, ID_TEXT_SIZE, "%" PRIx64, id);
-    return m && m->name[0] ? m->name : ret_id;
-}
-#define NAME_IN(ms, id) recover_name(ms, id, (char[ID_TEXT_SIZE]){0})
-#define NAME_OF(r) NAME_IN(&(r)->members, (r)->member_id)
 
 static bool recover_is_standby(const struct formation_report *r)
 {
@@ -265,29 +287,22 @@ static bool recover_refuse_worse(const struct member_view *v, struct buf *why)
     return true;
 }
 
-/* Whether the operator has declared the member lost, and it is not running. */
-static bool recover_is_declared_lost(const struct member_view *v, uint64_t id)
+static bool recover_is_rival(const struct member_view *v, uint64_t id)
 {
-    char id_text[ID_TEXT_SIZE];
-    const char *name = recover_name(&v->own->members, id, id_text);
-    return (strcmp(v->request.lost, name) == 0 ||
-            strcmp(v->request.lost, id_text) == 0) &&
-           member_find_running(v, id) == NULL;
+    return id && id != v->own->member_id &&
+           !recover_is_declared_lost(v, v->request.lost, id) &&
+           !HAS_BUG(MEMBER_PLEDGE_IGNORED);
 }
 
-/* Another member to which this one or a responding one has pledged; 0: none.
- * One that is declared lost is returned only if there is no other. */
+/* Another member to which this one or a responding one has pledged; 0: none. */
 static uint64_t recover_find_rival(const struct member_view *v)
 {
-    uint64_t rival = v->state->survivor;
     EACH_OTHER(h, v) {
-        uint64_t id = h->report.survivor;
-        if (id && id != v->own->member_id &&
-            (rival == 0 || recover_is_declared_lost(v, rival))) {
-            rival = id;
+        if (recover_is_rival(v, h->report.survivor)) {
+            return h->report.survivor;
         }
     }
-    return HAS_BUG(MEMBER_PLEDGE_IGNORED) ? 0 : rival;
+    return recover_is_rival(v, v->state->survivor) ? v->state->survivor : 0;
 }
 
 /* Whether the host is a standby in a history that has ended this member's. Its
@@ -322,15 +337,15 @@ static bool recover_refuse_second(const struct member_view *v, struct buf *why)
             return true;
         }
     }
-    if (rival == 0 || recover_is_declared_lost(v, rival)) {
+    if (rival == 0) {
         return false;
     }
     const char *name = NAME_IN(&v->own->members, rival);
     buf_printf(why,
                "a recovery has already begun on %s; wait for that node to "
                "restart. If it is permanently lost, too, stop it and run: "
-               "cofre-recover --yes --lost %s",
-               name, name);
+               "cofre-recover --yes --lost %s%s%s",
+               name, v->request.lost, v->request.lost[0] ? "," : "", name);
     return true;
 }
 
@@ -423,7 +438,7 @@ bool member_decide_recovery(const struct member_view *v,
     }
     if (awaited == NULL && v->request.is_confirmed) {
         if (!has_claimed) {
-            return member_choose(d, MEMBER_CLAIM, recover_find_rival(v), NULL);
+            return member_choose(d, MEMBER_CLAIM, 0, NULL);
         }
         awaited = recover_find_unpledged(v);
     }

@@ -82,7 +82,7 @@ static void execute_end_request(struct node *n, bool is_granted,
     l->request.kind = MEMBER_NO_REQUEST;
     n->observer->needs_log_ends = false;
     /* The pledges must stay until the new history is reported. */
-    n->observer->claims = n->state.recovers;
+    n->observer->claim = n->state.recovers ? n->observer->claim : NULL;
     free(l->copy_age);
     l->copy_age = NULL;
 }
@@ -179,11 +179,10 @@ static void execute_yield(struct node *n, const struct member_host *to)
 
 /* ---- recoveries ---- */
 
-static void execute_claim(struct node *n, uint64_t lost)
+static void execute_claim(struct node *n)
 {
     log_warn("asking the other members to agree to a recovery on this one");
-    n->observer->claims = true;
-    n->observer->claim_lost = lost;
+    n->observer->claim = &n->lifecycle->request;
     /* An earlier report may show a pledge to an earlier claim. */
     node_observe_forget(n, true);
 }
@@ -203,7 +202,7 @@ static void execute_pledge(struct node *n, uint64_t survivor)
                  LOG_ID("remote-peer-id", survivor ? survivor : before));
     }
     if (survivor) {
-        n->observer->claims = false;
+        n->observer->claim = NULL;
         /* An earlier report of the survivor lacks this claim. */
         node_observe_forget(n, true);
     }
@@ -297,7 +296,7 @@ static bool execute_action(struct node *n, const struct member_view *v,
         execute_yield(n, d->host);
         return false;
     case MEMBER_CLAIM:
-        execute_claim(n, d->id);
+        execute_claim(n);
         break;
     case MEMBER_PLEDGE:
         execute_pledge(n, d->id);
@@ -390,9 +389,10 @@ void node_host_answer(struct node *n, struct slice body,
                       struct peer_request *rq)
 {
     struct formation_report claim;
-    struct member_view event = {.claim = &claim};
-    if (node_read_claim(body, &claim, &event.claim_lost) == 0) {
-        execute_decide(n, &event);
+    struct member_request request;
+    if (node_read_claim(body, &request, &claim) == 0) {
+        execute_decide(n, &(struct member_view){.claim = &claim,
+                                                .claim_lost = request.lost});
         formation_report_release(&claim);
     }
     struct buf json = BUF_INIT(SIZE_MAX);

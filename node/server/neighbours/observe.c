@@ -1,6 +1,5 @@
 #include "observe.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/address.h"
@@ -22,7 +21,6 @@ enum {
        leader for so many election timeouts, which Raft counts in ticks. */
     PAUSE_MS = 3000,
     DOUBTED_TIMEOUTS = 3,
-    CLAIM_LOST_DIGITS = 16,
 };
 
 int node_expected_hosts(const struct config *c, struct members *ret,
@@ -114,33 +112,31 @@ struct formation_report node_own_report(struct node *n)
         .last_term = replica_status(n->replica)->last_term,
         .last_index = replica_status(n->replica)->last_index,
         .lacks_store = n->repair.lacks_store,
-        .survivor = n->observer->claims ? n->id : n->state.survivor,
+        .survivor = n->observer->claim ? n->id : n->state.survivor,
     };
     r.members.cluster_id = n->cluster_id;
     return r;
 }
 
-/* ---- claims: member_view.claim_lost in hexadecimal, and the report ---- */
+/* ---- claims: one line with the operator's request, and the report ---- */
 
 static void observe_encode_claim(struct node *n, struct buf *out)
 {
     const struct formation_report own = node_own_report(n);
-    buf_printf(out, "%0*" PRIx64, CLAIM_LOST_DIGITS, n->observer->claim_lost);
+    member_request_encode(n->observer->claim, out);
     formation_report_encode(&own, out);
 }
 
-int node_read_claim(struct slice body, struct formation_report *ret_report,
-                    uint64_t *ret_lost)
+int node_read_claim(struct slice body, struct member_request *ret_request,
+                    struct formation_report *ret_report)
 {
-    char digits[CLAIM_LOST_DIGITS + 1] = "";
-    if (body.size <= CLAIM_LOST_DIGITS ||
-        formation_report_decode(slice_from(body, CLAIM_LOST_DIGITS),
-                                ret_report) != 0) {
-        return ERR_INVALID;
-    }
-    memcpy(digits, body.data, CLAIM_LOST_DIGITS);
-    *ret_lost = strtoull(digits, NULL, 16);
-    return 0;
+    const uint8_t *end = body.size ? memchr(body.data, '\n', body.size) : NULL;
+    size_t size = end ? (size_t)(end - body.data) : 0;
+    int err =
+        size ? member_request_decode(slice_of(body.data, size), ret_request)
+             : ERR_INVALID;
+    return err ? err
+               : formation_report_decode(slice_from(body, size), ret_report);
 }
 
 /* ---- requests ---- */
@@ -237,7 +233,7 @@ void node_observe_ask(struct node *n, uint32_t index)
         return;
     }
     observe_expire(n, index);
-    if (n->observer->claims) {
+    if (n->observer->claim) {
         observe_encode_claim(n, &claim);
     }
     observe_send(s, PEER_HOST_PATH, buf_slice(&claim), observe_on_report);

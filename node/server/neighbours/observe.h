@@ -28,10 +28,9 @@ struct node_observer {
     } slots[2 * MEMBERS_MAX]; /* parallel to `hosts` */
     uint32_t expected_count, count;
     bool needs_log_ends; /* also from older versions, with a second request */
-    /* The requests ask the hosts to agree to this member's recovery; see
-     * member_view.claim. */
-    bool claims;
-    uint64_t claim_lost;
+    /* The operator's request, while the hosts are asked to agree to this
+     * member's recovery; otherwise NULL. */
+    const struct member_request *claim;
     void (*on_result)(struct node *n, uint32_t index);
     uint64_t tick_ms;           /* 0: there was none yet */
     uint64_t leader_doubted_ms; /* it reports no leader until this time */
@@ -58,7 +57,7 @@ void node_observe_forget(struct node *n, bool keeps_failures);
 struct formation_report node_own_report(struct node *n);
 /* Reads the body of a request that has a claim. ERR_INVALID: it has none. The
  * caller releases *ret_report after a success. */
-int node_read_claim(struct slice body, struct formation_report *ret_report,
-                    uint64_t *ret_lost);
+int node_read_claim(struct slice body, struct member_request *ret_request,
+                    struct formation_report *ret_report);
 
 #endif

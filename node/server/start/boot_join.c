@@ -19,8 +19,8 @@
 #include "base/text.h"
 #include "boot.h"
 #include "formation/formation.h"
+#include "server/peers/fetch.h"
 #include "server/survey/records.h"
-#include "server/survey/survey.h"
 
 enum {
     OWN_MAJOR = 3,

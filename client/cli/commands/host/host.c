@@ -270,8 +270,8 @@ static const struct pflag recover_flags[] = {
      "abandon this node's separate cluster and join the cluster of the other "
      "hosts"},
     {"lost", PFLAG_STRING, "",
-     "the member on which an earlier recovery has begun, if it is permanently "
-     "lost too"},
+     "the members on which an earlier recovery has begun, if they are "
+     "permanently lost too; separated by commas"},
     {"yes", PFLAG_BOOL, "false",
      "apply the change instead of only describing it"},
     {0}};
