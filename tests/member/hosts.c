@@ -172,7 +172,7 @@ static struct sighting model_sight(const struct world *w, uint32_t from,
     return s;
 }
 
-static void model_list_names(uint8_t hosts, char ret[MEMBER_NAME_SIZE])
+static void model_list_names(uint8_t hosts, char ret[MEMBER_TEXT_SIZE])
 {
     *ret = '\0';
     EACH_NUMBER(i) {
@@ -378,7 +378,7 @@ static void model_decide(struct world *w, uint32_t host,
 {
     static struct formation_report claim;
     static struct member_list list;
-    char lost[MEMBER_NAME_SIZE];
+    char lost[MEMBER_TEXT_SIZE];
     for (bool continues = w->hosts[host].data.exists; continues;) {
         struct member_view *v = model_make_view(w, host, seen);
         struct member_decision d;

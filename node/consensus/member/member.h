@@ -36,7 +36,7 @@ struct member_host {
 };
 
 enum member_request_kind { MEMBER_NO_REQUEST, MEMBER_RECOVER, MEMBER_LEAVE };
-enum { MEMBER_NAME_SIZE = 256 };
+enum { MEMBER_TEXT_SIZE = 17 * MEMBERS_MAX + 1 }; /* fits all IDs */
 
 /* A command of the operator on this host. */
 struct member_request {
@@ -45,10 +45,13 @@ struct member_request {
     bool is_confirmed; /* RECOVER: without this, it only gets the verdict */
     /* RECOVER: the members that have begun a recovery, and that the operator
      * declares lost, as names or IDs separated by commas. */
-    char lost[MEMBER_NAME_SIZE];
+    char lost[MEMBER_TEXT_SIZE];
+    /* RECOVER: the IDs of the members that have just responded to the command
+     * on their client ports, in the same form. */
+    char serving[MEMBER_TEXT_SIZE];
     /* LEAVE: the StatefulSet that is being reduced to `replicas` pods; "":
      * none. */
-    char set[MEMBER_NAME_SIZE];
+    char set[MEMBER_TEXT_SIZE];
     int64_t replicas;
 };
 

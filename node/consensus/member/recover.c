@@ -177,6 +177,27 @@ static bool recover_refuse_leader(const struct member_view *v, struct buf *why)
     return working;
 }
 
+/* A firewall or a wrong certificate may hide only a member's peer port. */
+static bool recover_refuse_hidden(const struct member_view *v, struct buf *why)
+{
+    EACH_LISTED(m, &v->own->members) {
+        const struct member_host *listed = member_find_listed(v, m->id);
+        char id[ID_TEXT_SIZE];
+        const char *name = recover_name(&v->own->members, m->id, id);
+        if (listed && listed->contact == MEMBER_SILENT &&
+            member_find_running(v, m->id) == NULL &&
+            recover_lists(v->request.serving, id)) {
+            buf_printf(why,
+                       "%s is running, but this node cannot reach its peer "
+                       "port; check the firewall and the peer certificates, or "
+                       "stop that node",
+                       name);
+            return true;
+        }
+    }
+    return false;
+}
+
 struct recover_count {
     uint32_t voters, responding;
     const struct member *opaque; /* a voter that runs, but hides its log */
@@ -431,6 +452,7 @@ bool member_decide_recovery(const struct member_view *v,
     bool has_claimed = v->own->survivor == v->own->member_id;
     if (recover_refuse_leader(v, &d->text) ||
         (awaited == NULL && (recover_refuse_second(v, &d->text) ||
+                             recover_refuse_hidden(v, &d->text) ||
                              recover_refuse_quorum(v, &d->text) ||
                              recover_refuse_worse(v, &d->text)))) {
         return v->request_ms >= REFUSAL_MS &&

@@ -16,6 +16,8 @@ void member_request_encode(const struct member_request *r, struct buf *out)
                r->kind == MEMBER_RECOVER ? "recover" : "leave", r->id,
                r->is_confirmed ? "true" : "false", r->replicas);
     text_json_string(out, slice_str(r->lost));
+    buf_append_str(out, ",\"serving\":");
+    text_json_string(out, slice_str(r->serving));
     buf_append_str(out, ",\"statefulset\":");
     text_json_string(out, slice_str(r->set));
     buf_append_str(out, "}\n");
@@ -23,17 +25,17 @@ void member_request_encode(const struct member_request *r, struct buf *out)
 
 /* False: the text is too long. */
 static bool request_read_name(const json_t *root, const char *key,
-                              char ret[MEMBER_NAME_SIZE])
+                              char ret[MEMBER_TEXT_SIZE])
 {
     const char *text = json_string_value(json_object_get(root, key));
-    return snprintf(ret, MEMBER_NAME_SIZE, "%s", text ? text : "") <
-           MEMBER_NAME_SIZE;
+    return snprintf(ret, MEMBER_TEXT_SIZE, "%s", text ? text : "") <
+           MEMBER_TEXT_SIZE;
 }
 
 int member_request_decode(struct slice json, struct member_request *ret)
 {
     json_t *root = json_loadb((const char *)json.data, json.size, 0, NULL);
-    char command[MEMBER_NAME_SIZE], id[MEMBER_NAME_SIZE];
+    char command[MEMBER_TEXT_SIZE], id[MEMBER_TEXT_SIZE];
     struct member_request r = {
         .is_confirmed = json_is_true(json_object_get(root, "yes")),
         .replicas = json_integer_value(json_object_get(root, "replicas")),
@@ -42,6 +44,7 @@ int member_request_decode(struct slice json, struct member_request *ret)
         request_read_name(root, "id", id) &&
         text_parse_u64(id, 16, &r.id) == 0 &&
         request_read_name(root, "lost", r.lost) &&
+        request_read_name(root, "serving", r.serving) &&
         request_read_name(root, "statefulset", r.set)) {
         r.kind = strcmp(command, "recover") == 0 ? MEMBER_RECOVER
                  : strcmp(command, "leave") == 0 ? MEMBER_LEAVE

@@ -14,7 +14,7 @@
 #include "executor.h"
 #include "server/survey/survey.h"
 
-enum { REQUEST_BYTES_MAX = 8 << 10 };
+enum { REQUEST_BYTES_MAX = 32 << 10 };
 
 static _Atomic(struct waker *) request_waker;
 

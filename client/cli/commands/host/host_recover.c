@@ -7,13 +7,56 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/text.h"
 #include "host.h"
+
+/* Sets rq->serving. The node itself reaches only the peer ports. A node without
+ * a member list refuses the recovery anyway. */
+static void recover_find_serving(struct cli *x, const struct host_node *h,
+                                 struct member_request *rq)
+{
+    static struct cli_metrics list[MEMBERS_MAX * MEMBER_URLS_MAX];
+    static struct buf answers[MEMBERS_MAX * MEMBER_URLS_MAX];
+    struct buf json = BUF_INIT(MEMBERS_JSON_MAX);
+    struct members all = {0};
+    size_t count = 0, size = 0;
+    if (file_read(host_path(x, h, "member/members"), &json) == 0) {
+        members_from_json(buf_slice(&json), &all);
+    }
+    for (const struct member *m = all.list; m < all.list + all.count; m++) {
+        for (uint32_t k = 0; k < m->client_url_count; k++, count++) {
+            buf_init(&answers[count], CLI_METRICS_MAX);
+            list[count] =
+                (struct cli_metrics){m->client_urls[k], &answers[count]};
+        }
+    }
+    /* A lost site drops packets, and its standbys have already waited for it.
+     */
+    cli_read_all_metrics(x, list, count,
+                         access(host_path(x, h, "member/standby"), F_OK) == 0
+                             ? (uint64_t)pflag_int(&x->flags, "dial-timeout") /
+                                   1000000
+                             : cli_metrics_timeout_ms(x));
+    for (size_t i = 0; i < count; i++) {
+        uint64_t id =
+            cli_metric_id(buf_text(&answers[i]), "etcd_server_id", "server_id");
+        char text[24];
+        snprintf(text, sizeof text, "%" PRIx64 ",", id);
+        if (members_find(&all, id) && strstr(rq->serving, text) == NULL) {
+            size += (size_t)sprintf(rq->serving + size, "%s", text);
+        }
+        buf_release(&answers[i]);
+    }
+    members_release(&all);
+    buf_release(&json);
+}
 
 /* False: the node serves no snapshot, and x->client has the cause. */
 static bool recover_save(struct cli *x, const char *path)
@@ -91,6 +134,7 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     rq.is_confirmed = pflag_bool(&x->flags, "yes");
     snprintf(rq.lost, sizeof rq.lost, "%s", pflag_text(&x->flags, "lost"));
     host_find_process(x, &h);
+    recover_find_serving(x, &h, &rq);
     const char *verdict = host_ask(x, &h, &rq, &is_granted);
     if (!is_granted) {
         cli_exit(CLI_EXIT_ERROR, "%s", verdict);
