@@ -22,7 +22,7 @@ enum {
     LOOK_MS = SECOND,
     RESTART_MS = 5 * SECOND,
     RESPONSE_MS = 90 * SECOND,
-    RESPONSE_POLL_MS = 20,
+    RESPONSE_POLL_MS = 50,
 };
 
 void operator_wipe(struct host *h, uint64_t pause_ms)
@@ -68,11 +68,11 @@ bool operator_request(struct host *h, enum member_request_kind kind)
                h->name);
     member_request_encode(&rq, &text);
     file_put(request, buf_slice(&text));
-    waker_wake(p->request_waker);
     for (text.size = 0; file_read(response, &text) != 0 && p->is_alive;) {
         if (world.now_ms > rq.id + RESPONSE_MS) {
             life_fail("%s does not respond to a command", h->name);
         }
+        waker_wake(p->request_waker);
         life_run_until(world.now_ms + RESPONSE_POLL_MS);
     }
     unlink(request);

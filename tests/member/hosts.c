@@ -386,6 +386,7 @@ static void model_decide(struct world *w, uint32_t host,
         if (claimant < HOSTS_MAX) {
             const struct sighting s = model_sight(w, host, claimant);
             model_make_report(w, claimant, &s, &list, &claim);
+            v->request.kind = MEMBER_NO_REQUEST;
             v->claim = &claim;
             model_list_names(w->hosts[claimant].declared_lost, lost);
             v->claim_lost = lost;

@@ -55,8 +55,9 @@ struct member_request {
     int64_t replicas;
 };
 
-/* A request is a file in the data directory, which the node reads when it gets
- * SIGURG. So it needs no login, for which there may be no leader. The response
+/* A request is a file in the data directory, so it needs no login, for which
+ * there may be no leader. The command sends SIGURG for as long as it waits, and
+ * the node works on the request only then, so Ctrl-C withdraws it. The response
  * is another file: "ID 0\n" if granted or "ID 1\n" if not, and then a text. */
 #define MEMBER_REQUEST_FILE "request"
 #define MEMBER_RESPONSE_FILE "response"

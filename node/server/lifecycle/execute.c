@@ -22,12 +22,13 @@ enum {
     DECIDE_INTERVAL_MS = 200,
     POLL_MS = 1000, /* while a rule lacks evidence */
     PROPOSAL_PAUSE_MS = 1000,
+    ABANDONED_MS = 5000, /* without a signal from the command */
 };
 
 /* A proposal may end after the member has stopped, so this is never freed. */
 struct node_lifecycle {
     struct member_request request;
-    uint64_t request_began_ms;
+    uint64_t request_began_ms, signaled_ms;
     char *copy_age;
     bool is_proposing;
     uint32_t proposal_count;
@@ -64,7 +65,6 @@ static void execute_make_view(struct node *n, struct formation_report *own,
         .removal = node_removal_state(n),
         .may_propose = !l->is_proposing && now >= l->next_proposal_ms,
         .proposal_count = l->proposal_count,
-        .request = l->request,
         .request_ms = now - l->request_began_ms,
         .copy_age = l->copy_age,
     };
@@ -346,6 +346,9 @@ static void execute_decide(struct node *n, const struct member_view *event)
         struct member_decision d;
         execute_make_view(n, &own, &v);
         v.told = event->told;
+        if (event->request.kind != MEMBER_NO_REQUEST) {
+            v.request = l->request; /* An action may have ended it. */
+        }
         v.claim = event->claim;
         v.claim_lost = event->claim_lost;
         member_decide(&v, &d);
@@ -371,6 +374,10 @@ void node_lifecycle_pass(struct node *n)
 void node_lifecycle_tick(struct node *n)
 {
     node_observe_tick(n);
+    if (n->lifecycle->request.kind != MEMBER_NO_REQUEST &&
+        loop_now_ms(n->loop) - n->lifecycle->signaled_ms >= ABANDONED_MS) {
+        execute_abort_request(n, "the command was interrupted; run it again");
+    }
     if (loop_now_ms(n->loop) - n->lifecycle->decided_ms >= DECIDE_INTERVAL_MS) {
         execute_decide(n, &no_event);
     }
@@ -413,30 +420,40 @@ static void execute_on_result(struct node *n, uint32_t index)
     }
 }
 
-static void execute_on_request(void *ctx)
+static void execute_begin_request(struct node *n,
+                                  const struct member_request *rq)
 {
-    struct node *n = ctx;
     struct node_lifecycle *l = n->lifecycle;
-    struct member_request rq;
-    if (n->stopping || n->restarts || !node_request_take(n, &rq)) {
-        return;
-    }
     execute_abort_request(n, "another command has replaced this one");
-    l->request = rq;
+    l->request = *rq;
     l->request_began_ms = loop_now_ms(n->loop);
-    if (rq.kind == MEMBER_RECOVER) {
+    if (rq->kind == MEMBER_RECOVER) {
         l->copy_age = node_describe_copy_age(n);
         n->observer->needs_log_ends = true;
     }
     node_observe_forget(n, false);
-    execute_decide(n, &no_event);
+}
+
+static void execute_on_signal(void *ctx)
+{
+    struct node *n = ctx;
+    struct member_request rq;
+    if (n->stopping || n->restarts) {
+        return;
+    }
+    if (node_request_take(n, &rq)) {
+        execute_begin_request(n, &rq);
+    }
+    n->lifecycle->signaled_ms = loop_now_ms(n->loop);
+    execute_decide(
+        n, &(struct member_view){.request.kind = n->lifecycle->request.kind});
 }
 
 void node_lifecycle_start(struct node *n)
 {
     n->lifecycle = mem_zalloc(sizeof *n->lifecycle);
     node_observe_start(n, execute_on_result);
-    node_requests_listen(waker_new(n->loop, execute_on_request, n));
+    node_requests_listen(waker_new(n->loop, execute_on_signal, n));
 }
 
 void node_lifecycle_stop(struct node *n)

@@ -150,6 +150,24 @@ lists_only() { # NAME...
     wait_for 60 is_refused
 }
 
+@test "an interrupted cofre-recover --yes has no effect" {
+    cluster_init 2
+    start_as_kit 1
+    node_start 2
+    wait_for 30 ctl_on 1 put a 1
+    node_kill 2
+    wait_for 30 recover_on 1
+    # The frozen node gets the request and its signal, but the command is gone.
+    node_signal 1 STOP
+    ETCD_DATA_DIR=$DIR/1.data background recover "$COFRECTL" --command-timeout 1s host recover --yes
+    wait_for 30 test -e "$DIR/1.data/request"
+    node_kill recover
+    node_signal 1 CONT
+    node_signal 1 URG
+    wait_for 60 grep -q 'the command was interrupted' "$DIR/1.data/response"
+    run ! grep -q 'forcing a new cluster' "$DIR/1.log"
+}
+
 @test "a node that has moved since its majority was lost can be recovered" {
     cluster_init 3 --initial-cluster-state auto
     cluster_start

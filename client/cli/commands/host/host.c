@@ -27,7 +27,7 @@
 
 enum {
     LINE_MAX_BYTES = 2 << 20,
-    POLL_MS = 20,
+    POLL_MS = 50,
     /* for the node to take a request, and for its response */
     TAKE_MS = 20000,
     RESPONSE_MS = 90000,
@@ -194,7 +194,7 @@ const char *host_ask(struct cli *x, const struct host_node *h,
     for (int waited_ms = 0; waited_ms < RESPONSE_MS; waited_ms += POLL_MS) {
         bool is_taken = access(request, F_OK) != 0;
         /* A node that is still starting ignores the signal. */
-        bool runs = kill(h->process, is_taken ? 0 : SIGURG) == 0;
+        bool runs = kill(h->process, SIGURG) == 0;
         const char *text = host_read_response(x, response, rq, ret_is_granted);
         if (text) {
             return text;
@@ -206,8 +206,8 @@ const char *host_ask(struct cli *x, const struct host_node *h,
     }
     cli_exit(CLI_EXIT_BAD_CONNECTION,
              unlink(request) == 0
-                 ? "the node for %s is not responding; check its log. If it "
-                   "still runs an older version of cofre, restart it first"
+                 ? "the node for %s is not responding: it has no usable data, "
+                   "or still runs an older version of cofre; check its log"
                  : "the node for %s has stopped or is not responding; check "
                    "its log",
              h->data_dir);
