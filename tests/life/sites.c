@@ -151,14 +151,29 @@ static void sites_repair_voter(void)
     }
 }
 
-/* The standbys rejoin after a recovery at the main site. */
+/* The standbys follow cofre-recover at the main site, and rejoin after
+ * --force-new-cluster. */
 static void sites_recover_main(void)
 {
     struct host *h = &world.hosts[world.main_site ? world.host_count - 1 : 0];
     sites_cut_wan(life_chance(50));
     site_checks_allow_recovery();
-    operator_force(h);
+    EACH_HOST(other) {
+        if (other != h && !sites_is_standby(other) && life_chance(80)) {
+            other->is_lost = true;
+            host_kill(other, 0);
+        }
+    }
+    sites_pass(20 * SECOND);
+    if (operator_request(h, MEMBER_RECOVER)) {
+        world.has_recovered = true;
+    } else {
+        operator_force(h);
+    }
     sites_pass(STORM_MS_MAX);
+    EACH_HOST(other) {
+        other->is_lost = false;
+    }
 }
 
 /* ---- a planned move ---- */

@@ -13,7 +13,7 @@ void lifecycle_begin_history(struct lifecycle *s, uint64_t id, int64_t revision)
 {
     s->history = (struct history){
         .id = id, .parent = s->history.id, .parting_revision = revision};
-    s->is_promoted = s->recovers = false;
+    s->is_promoted = false;
     s->survivor = 0;
 }
 

@@ -373,8 +373,7 @@ static const struct flag core_flags[] = {
      "interval at which the leader checks whether a downgrade has finished",
      AT(ignored_duration_ns), FLAG_DURATION, FLAG_WARNS, 0},
     {"force-new-cluster", "false",
-     "remove all other members except standbys, and continue as the only "
-     "voter; writes "
+     "remove all other members and continue as a single-member cluster; writes "
      "that only the other members have are lost",
      AT(force_new_cluster), FLAG_BOOL, FLAG_WORKS, 0, FLAGS_CLUSTER},
     {"unsafe-no-fsync", "false",

@@ -115,8 +115,8 @@ int boot_check_learners(const struct node *n, int64_t count);
 bool boot_fits_quota(struct node *n, const char *url, struct buf *why);
 
 /* boot_force.c */
-/* --force-new-cluster: appends entries that remove the other members, except
- * standbys, and make this one a voter, as the beginning of a new history. */
+/* --force-new-cluster: appends entries that remove the other members and make
+ * this one a voter, as the beginning of a new history. */
 int boot_force_new(struct node *n, struct boot_log *log);
 
 #endif

@@ -1,10 +1,9 @@
 /*
  * --force-new-cluster: the other members are permanently lost, and this member
- * continues as the only voter, with its ids and its whole log. Standbys remain
- * members, so that they keep their copies. Uncommitted entries are
- * kept, too: the log does not always have the newest commit index, so any of
- * them may have been committed and acknowledged. The removed members may have
- * more, so a new history begins, and their witness is revoked.
+ * continues as the only voter, with its ids and its whole log.  Uncommitted
+ * entries are kept, too: the log does not always have the newest commit index,
+ * so any of them may have been committed and acknowledged. The removed members
+ * may have more, so a new history begins, and their witness is revoked.
  */
 #include <unistd.h>
 
@@ -150,9 +149,13 @@ static long long boot_force_skip(const struct node *n,
     return revision_clock_skip(revision);
 }
 
+/* Standbys remain members through cofre-recover, and keep their copies. The
+ * flag alone is also used for drills and on salvaged data, which must not
+ * replace those copies. */
 static bool boot_force_removes(const struct node *n, const struct member *m)
 {
-    return m->id != n->id && !m->is_standby;
+    bool keeps_standbys = n->state.recovers && !n->state.store_differs;
+    return m->id != n->id && !(m->is_standby && keeps_standbys);
 }
 
 /* The context of the last of the `left` removals: the removed members may have
@@ -274,6 +277,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     }
     wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
     boot_sync_log(n->wal);
+    n->state.recovers = false;
     return node_state_enter(n, LIFECYCLE_NORMAL);
 }
 

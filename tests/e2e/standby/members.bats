@@ -214,6 +214,17 @@ restart_when_removed() { # START-FUNCTION MEMBER...
     run ! compgen -G "$DIR/4.data/member.removed-*"
 }
 
+@test "a standby keeps its files after --force-new-cluster, which may use salvaged data" {
+    sites_init 1 1
+    sites_start
+    ctl_on 1 put a 1
+    wait_for 30 has_value 2 a 1
+    node_stop 1
+    site_start 1 --force-new-cluster
+    restart_when_removed standby_start 2
+    wait_for 30 compgen -G "$DIR/2.data/member.removed-*/store.mdb"
+}
+
 @test "an old site with one empty disk starts no empty cluster" {
     local i
     sites_init 3 1
