@@ -91,6 +91,7 @@ struct member_view {
     uint32_t host_count;
 
     bool has_joined; /* it has applied the entry that publishes its name */
+    bool is_listed;  /* its own entries, not only its peers, list it */
     bool is_leader;
     uint64_t leaderless_ms; /* 0: it knows a leader, which may be silent */
     bool has_flushed;       /* its store is on disk */

@@ -234,8 +234,10 @@ static bool recover_refuse_quorum(const struct member_view *v, struct buf *why)
             "committed different entries, first run cofre-recover --join "
             "on the hosts whose data you want to discard",
             c.responding, c.voters);
-    } else if (members_find(&v->own->members, v->own->member_id) == NULL) {
-        buf_append_str(why, "this node is not a member of a cluster");
+    } else if (!v->is_listed && !v->own->lacks_store) {
+        buf_append_str(why, "this node has not received its cluster's data, or "
+                            "has been removed. If it has earlier data in "
+                            "member.removed-*, see docs/guides/lost-quorum.md");
     } else if (c.opaque) {
         buf_printf(
             why,
@@ -413,7 +415,10 @@ static void recover_describe(const struct member_view *v, struct buf *out)
     recover_list_members(v, false, "Lost: ", "\n", out);
     buf_append_str(out, "This node will continue as a single-member cluster, "
                         "with everything in its log");
-    recover_list_members(v, true, "; ", " will join it", out);
+    /* The main site's hosts need another setting before they can join. */
+    if (!recover_is_standby(v->own) || c.responding == 0) {
+        recover_list_members(v, true, "; ", " will join it", out);
+    }
     buf_append_str(out, ".\nWrites acknowledged only by the lost nodes will be "
                         "lost. If enough of those nodes\ncan still be started, "
                         "start them instead.\n");

@@ -40,6 +40,7 @@ static void begin(uint32_t count)
                                 .hosts = hosts,
                                 .host_count = count - 1,
                                 .has_joined = true,
+                                .is_listed = true,
                                 .may_propose = true};
     for (uint32_t i = 0; i + 1 < count; i++) {
         formation_report_release(&hosts[i].report);
@@ -117,6 +118,15 @@ static void one_failed_request_does_not_make_a_host_lost(void **unused)
     assert_int_equal(decide(), MEMBER_GRANT);
 }
 
+static void member_that_is_still_joining_is_not_recovered(void **unused)
+{
+    begin(3);
+    view.request.kind = MEMBER_RECOVER;
+    view.request_ms = LATE_MS;
+    view.is_listed = false;
+    assert_int_equal(decide(), MEMBER_REFUSE);
+}
+
 static void older_member_is_compared_but_need_not_pledge(void **unused)
 {
     begin(4);
@@ -171,6 +181,7 @@ int main(void)
         cmocka_unit_test(rejected_recovery_stays_rejected_after_a_restart),
         cmocka_unit_test(peers_are_asked_before_the_data_is_given_up),
         cmocka_unit_test(one_failed_request_does_not_make_a_host_lost),
+        cmocka_unit_test(member_that_is_still_joining_is_not_recovered),
         cmocka_unit_test(older_member_is_compared_but_need_not_pledge),
         cmocka_unit_test(pods_leave_from_the_highest_number),
         cmocka_unit_test(standbys_are_promoted_only_without_voters_elsewhere),
