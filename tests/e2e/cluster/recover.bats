@@ -137,13 +137,11 @@ lists_only() { # NAME...
 }
 
 @test "a member whose peer port alone is unreachable is not taken for lost" {
-    cluster_init 2
-    start_as_kit 1
-    node_start 2
-    wait_for 30 ctl_on 1 put a 1
+    cluster_init 4
+    cluster_start
+    ctl put a 1
     wait_for 30 grep -q "$(node_url 2)" "$DIR/1.data/member/members"
-    node_kill 1
-    node_stop 2
+    kill_all
     node_start 2 --listen-peer-urls "http://127.0.0.1:$(free_port)"
     start_as_kit 1
     is_refused() { has "$(recover_on 1 2>&1)" "m2 is running, but this node cannot reach its peer port"; }
