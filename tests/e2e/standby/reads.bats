@@ -166,6 +166,7 @@ exceeds() { # LIMIT COMMAND...
     sites_start
     id=$(member_id 2)
     ctl_on 1 put a 0
+    wait_for 30 has_value 2 a 0
     wait_for 30 reports 1 'standby m2: 0 revisions and 0.'
     has "$(findings_on 2)" '1 voter, 1 healthy: survives no failure'
     node_signal 2 STOP
