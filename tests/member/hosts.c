@@ -365,6 +365,7 @@ static bool model_execute(struct world *w, uint32_t host,
     case MEMBER_GRANT:
         model_end_request(w, host);
         return false;
+    case MEMBER_PROMOTE: /* of a standby after a recovery; not modeled */
     case MEMBER_WAIT:
         return false;
     default:

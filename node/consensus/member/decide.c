@@ -213,23 +213,36 @@ static bool member_decide_join(const struct member_view *v,
            member_choose(d, MEMBER_PROMOTE, self->id, NULL);
 }
 
-/* After a takeover, all voters are at the site of the standbys, so the other
- * standbys there become voters. They take turns, because one may be down. */
+/* After a takeover, --standby-of may have been deleted before all standbys are
+ * back. Without a recovery, it is more likely to be missing by mistake. */
+static bool member_is_near(const struct member_view *v, const struct member *m)
+{
+    const struct lineage *l = &v->own->lineage;
+    const struct member_host *h = member_find_listed(v, m->id);
+    return m->id == v->own->member_id ||
+           (h && (v->own->has_other_site
+                      ? h->is_own_site
+                      : h->is_expected && !v->is_leader &&
+                            lineage_is_recovered_from(l, l->history.parent)));
+}
+
+/* When all voters are at a standby's site, it becomes a voter, too. The leader
+ * also promotes them, in turn, because older versions do not ask. */
 static bool member_decide_site(const struct member_view *v,
                                struct member_decision *d)
 {
     uint64_t standbys[MEMBERS_MAX];
     uint32_t count = 0;
-    if (!v->is_leader || !v->own->has_other_site || !v->may_propose) {
+    if (!v->own->has_leader || !v->has_joined || !v->may_propose) {
         return false;
     }
     EACH_LISTED(m, &v->own->members) {
-        const struct member_host *h = member_find_listed(v, m->id);
-        bool is_near = m->id == v->own->member_id || (h && h->is_own_site);
+        bool is_near = member_is_near(v, m);
         if (!m->is_learner && !is_near) {
             return false;
         }
-        if (m->is_standby && is_near) {
+        if (m->is_standby && is_near &&
+            (v->is_leader || m->id == v->own->member_id)) {
             standbys[count++] = m->id;
         }
     }

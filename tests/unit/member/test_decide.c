@@ -165,13 +165,28 @@ static void pods_leave_from_the_highest_number(void **unused)
 static void standbys_are_promoted_only_without_voters_elsewhere(void **unused)
 {
     begin(3);
-    view.is_leader = own.has_other_site = hosts[0].is_own_site = true;
+    view.is_leader = own.has_leader = own.has_other_site =
+        hosts[0].is_own_site = true;
     members_find(&own.members, 2)->is_learner = true;
     members_find(&own.members, 2)->is_standby = true;
     assert_int_equal(decide(), MEMBER_WAIT);
     members_remove(&own.members, 3);
     assert_int_equal(decide(), MEMBER_PROMOTE);
     hosts[0].is_own_site = false;
+    assert_int_equal(decide(), MEMBER_WAIT);
+}
+
+static void standby_that_missed_a_takeover_becomes_a_voter(void **unused)
+{
+    begin(2);
+    own.has_leader = hosts[0].is_expected = true;
+    members_find(&own.members, SELF)->is_learner = true;
+    members_find(&own.members, SELF)->is_standby = true;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    own.lineage.history.parent = HISTORY - 1;
+    lineage_begin(&own.lineage, &(struct epoch){.recovered_from = HISTORY - 1});
+    assert_int_equal(decide(), MEMBER_PROMOTE);
+    own.has_other_site = true;
     assert_int_equal(decide(), MEMBER_WAIT);
 }
 
@@ -185,6 +200,7 @@ int main(void)
         cmocka_unit_test(older_member_is_compared_but_need_not_pledge),
         cmocka_unit_test(pods_leave_from_the_highest_number),
         cmocka_unit_test(standbys_are_promoted_only_without_voters_elsewhere),
+        cmocka_unit_test(standby_that_missed_a_takeover_becomes_a_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
