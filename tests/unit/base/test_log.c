@@ -1,5 +1,6 @@
 /* Components of the log, and outputs that block. */
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -35,10 +36,12 @@ static void components_have_a_level_of_their_own(void **state)
 }
 
 static pthread_mutex_t is_blocked = PTHREAD_MUTEX_INITIALIZER;
+static atomic_bool has_begun;
 static struct buf written = BUF_INIT(64 << 20);
 
 static void write_when_free(void *ctx, struct slice line)
 {
+    has_begun = true;
     pthread_mutex_lock(&is_blocked);
     buf_append_slice(&written, line);
     pthread_mutex_unlock(&is_blocked);
@@ -56,6 +59,10 @@ static void a_blocked_output_delays_nobody(void **state)
     uint64_t count = 3 * LOG_WAITING_BYTES_MAX / sizeof text;
     for (uint64_t i = 0; i < count; i++) {
         log_info("a line", LOG_STR("text", text));
+        /* A writer that woke up later would report the drops in two parts. */
+        while (!has_begun) {
+            usleep(1000);
+        }
     }
     log_flush(1); /* returns although the output is still blocked */
     uint64_t dropped = log_dropped();
