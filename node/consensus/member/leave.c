@@ -80,11 +80,13 @@ bool member_decide_leave(const struct member_view *v, struct member_decision *d)
                        "%s also has to leave, but is not responding, and ",
                        next->name);
         }
-        buf_append_str(&d->text,
-                       v->own->has_leader
-                           ? "the remaining members would have no working "
-                             "quorum; start or remove those that are down first"
-                           : "the cluster has no leader");
+        buf_append_str(
+            &d->text,
+            v->own->has_leader
+                ? "the remaining members would have no working "
+                  "quorum; start or remove those that are down first"
+                : "this node has no leader. If the others have one, stop this "
+                  "node, and run cofrectl member remove there");
         return member_choose(d, MEMBER_REFUSE, 0, NULL);
     }
     if (!is_turn || !v->may_propose || !v->own->has_leader) {
