@@ -592,6 +592,15 @@ static enum formation_action formation_add(const struct formation *f,
                      "voter, add them to the host list; then restart the node");
         return FORMATION_WAIT;
     }
+    /* Either of two voters could stop all writes. */
+    if (f->listed_count == 2 && near_count + far_count == 1) {
+        buf_append_str(
+            &d->why,
+            "not joining the cluster, because the host list contains 2 hosts: "
+            "use 3, because 2 hosts tolerate no more failures than 1, or set "
+            "COFRE_WITNESS to storage that all hosts can reach");
+        return FORMATION_WAIT;
+    }
     return FORMATION_ADD;
 }
 

@@ -182,6 +182,13 @@ static void even_list(struct situation *s)
     s->f.listed_count = 4;
 }
 
+static void second_voter(struct situation *s)
+{
+    s->f.listed_count = 2;
+    s->reports[0] = member_report(11);
+    members_remove(&s->reports[0].members, 13);
+}
+
 static void other_token(struct situation *s)
 {
     at_its_url(s);
@@ -213,6 +220,8 @@ static const struct {
     {"none | list it at its URL", at_its_url, FORMATION_REPLACE, ""},
     {"none | are all waiting, but their number is even", even_list,
      FORMATION_WAIT, "contains 4 hosts: use 3 or 5"},
+    {"none | have one voter, and the list has two hosts", second_voter,
+     FORMATION_WAIT, "contains 2 hosts: use 3"},
     {"none | have another token", other_token, FORMATION_WAIT,
      "its token is \"production\""},
     {"none | are not in its list, and call it by another name",
