@@ -57,7 +57,7 @@ static void peer_other_cluster(void *ctx, uint64_t id)
         n->was_accepted |= peer != n->id && peer_is_active(n->peers, peer);
     }
     uint32_t count = n->members.count - members_count_standbys(&n->members);
-    if (n->was_accepted || n->stopping || refusals < count / 2 + 1) {
+    if (n->was_accepted || n->stopping || refusals < members_quorum(count)) {
         return;
     }
     if (n->cluster_version == NULL) {

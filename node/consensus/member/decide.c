@@ -82,13 +82,12 @@ static bool member_decide_fencing(const struct member_view *v,
 {
     const struct members *ms = &v->own->members;
     bool is_mistake = member_objects(v->own, recovered), has_unknown = false;
-    uint32_t voters = 0, heard = 0;
+    uint32_t heard = 0;
     EACH_LISTED(m, ms) {
         const struct member_host *running = member_find_running(v, m->id);
         const struct member_host *listed = member_find_listed(v, m->id);
         is_mistake |= running && member_objects(&running->report, recovered);
         has_unknown |= !running && listed && listed->contact == MEMBER_UNKNOWN;
-        voters += !m->is_learner;
         heard += !m->is_learner && (running || m->id == v->own->member_id);
     }
     if (is_mistake) {
@@ -100,7 +99,8 @@ static bool member_decide_fencing(const struct member_view *v,
      */
     bool may_be_copy = recovered->listed_id == 0 &&
                        members_find(ms, recovered->report.member_id);
-    if (has_unknown && (heard <= voters / 2 || may_be_copy)) {
+    if (has_unknown &&
+        (heard < members_quorum(members_count_voters(ms)) || may_be_copy)) {
         d->needs_reports = true;
         return false;
     }

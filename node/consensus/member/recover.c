@@ -224,7 +224,8 @@ static bool recover_refuse_quorum(const struct member_view *v, struct buf *why)
 {
     const struct recover_count c = recover_count_voters(v);
     /* A witness stays alongside an odd number of voters until all respond. */
-    if (c.responding * 2 > c.voters + (v->own->members.witness != 0)) {
+    if (c.responding >=
+        members_quorum(c.voters + (v->own->members.witness != 0))) {
         buf_printf(
             why,
             "%" PRIu32 " of %" PRIu32

@@ -336,7 +336,7 @@ static bool execute_action(struct node *n, const struct member_view *v,
 static void execute_decide(struct node *n, const struct member_view *event)
 {
     struct node_lifecycle *l = n->lifecycle;
-    if (l == NULL || l->is_executing) {
+    if (n->observer == NULL || l->is_executing) {
         return;
     }
     l->is_executing = true;

@@ -107,8 +107,8 @@ static void removed_poll(void *ctx)
     }
     uint64_t waited_ms = loop_now_ms(n->loop) - r->since_ms;
     /* The leader that has confirmed the removal informs the others itself. */
-    bool is_known =
-        knowing >= voters / 2 + (voters > 0) || (!has_entry && r->is_confirmed);
+    bool is_known = voters == 0 || knowing >= members_quorum(voters) ||
+                    (!has_entry && r->is_confirmed);
     /* The last good store may be the one that is being sent. */
     r->is_settled =
         n->snapshots.sending == 0 &&

@@ -78,7 +78,7 @@ static bool replace_has_majority(struct node *n, const struct member *old)
         present += !m->is_learner && m != old &&
                    (m->id == n->id || node_connected_ms(n, m->id));
     }
-    return present > all / 2;
+    return present >= members_quorum(all);
 }
 
 static void replace_member(struct node *n, const struct member *old,

@@ -230,7 +230,8 @@ static int boot_join_check_quota(struct node *n, const struct members *ms,
         started_count += !ms->list[i].is_learner && ms->list[i].name[0];
     }
     struct buf why = BUF_INIT(TEXT_MAX);
-    int err = started_count * 2 <= voter_count || boot_fits_quota(n, url, &why)
+    int err = started_count < members_quorum(voter_count) ||
+                      boot_fits_quota(n, url, &why)
                   ? 0
                   : boot_join_refuse("the quota is too small", buf_text(&why));
     buf_release(&why);
