@@ -339,6 +339,8 @@ void node_observe_start(struct node *n,
     const struct config *c = n->config;
     struct node_observer *o = n->observer = mem_zalloc(sizeof *o);
     const char *why;
+    /* Not cleared, so that the unused reports take no memory. */
+    o->hosts = mem_alloc(2 * MEMBERS_MAX * sizeof *o->hosts);
     o->node = n;
     o->on_result = on_result;
     if (strcmp(c->initial_cluster_state, "auto") == 0 &&
@@ -364,6 +366,7 @@ void node_observe_stop(struct node *n)
     if (n->observer) {
         observe_drop_from(n->observer, 0);
         members_release(&n->observer->expected);
+        free(n->observer->hosts);
         free(n->observer);
         n->observer = NULL;
     }

@@ -15,7 +15,7 @@ struct node_observer {
     /* Empty without --initial-cluster-state=auto; see node_expected_hosts(). */
     struct members expected;
     /* The other expected hosts come first, and keep their positions. */
-    struct member_host hosts[2 * MEMBERS_MAX];
+    struct member_host *hosts;
     struct observed {
         struct node_observer *observer;
         const struct member *expected; /* NULL: it is only listed */
