@@ -235,10 +235,6 @@ static bool recover_refuse_quorum(const struct member_view *v, struct buf *why)
             "committed different entries, first run cofre-recover --join "
             "on the hosts whose data you want to discard",
             c.responding, c.voters);
-    } else if (!v->is_listed && !v->own->lacks_store) {
-        buf_append_str(why, "this node has not received its cluster's data, or "
-                            "has been removed. If it has earlier data in "
-                            "member.removed-*, see docs/guides/lost-quorum.md");
     } else if (c.opaque) {
         buf_printf(
             why,
@@ -288,6 +284,10 @@ static bool recover_refuse_worse(const struct member_view *v, struct buf *why)
                    best != own
                        ? NAME_OF(best)
                        : "a node that still has one, or restore a backup");
+    } else if (best == own && !v->is_listed) {
+        buf_append_str(why, "this node has not received its cluster's data, or "
+                            "has been removed. If it has earlier data in "
+                            "member.removed-*, see docs/guides/lost-quorum.md");
     } else if (best == own) {
         return false;
     } else if (recover_is_voter(best) && !recover_is_voter(own)) {

@@ -125,6 +125,10 @@ static void member_that_is_still_joining_is_not_recovered(void **unused)
     view.request_ms = LATE_MS;
     view.is_listed = false;
     assert_int_equal(decide(), MEMBER_REFUSE);
+    members_find(&own.members, 2)->is_learner = true;
+    run(2)->report.last_index = 1;
+    assert_int_equal(decide(), MEMBER_REFUSE);
+    assert_non_null(strstr(buf_text(&decision.text), "pod-1 has more recent"));
 }
 
 static void older_member_is_compared_but_need_not_pledge(void **unused)
