@@ -65,6 +65,11 @@ bool member_decide_leave(const struct member_view *v, struct member_decision *d)
                                       : "this node has not joined its cluster");
         return member_choose(d, MEMBER_REFUSE, 0, NULL);
     }
+    if (!self->is_learner && members_count_voters(ms) == 1) {
+        buf_append_str(&d->text, "this is the only voter in its cluster; "
+                                 "promote another member first");
+        return member_choose(d, MEMBER_REFUSE, 0, NULL);
+    }
     const struct member *next = leave_find_next(v, self);
     const struct member_host *h = member_find_listed(v, next->id);
     /* A pod that is down cannot leave by itself. */
