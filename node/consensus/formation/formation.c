@@ -464,11 +464,12 @@ static bool formation_lists_cluster(const struct formation *f,
 /* The IDs of the first members are derived from their URLs and the token, so
  * they vouch for this host's token whatever flags the members have now. */
 static bool formation_has_founder(const struct formation *f,
-                                  const struct members *ms)
+                                  const struct members *ms, bool counts_self)
 {
     for (uint32_t i = 0; i < f->expected->count; i++) {
         uint64_t id = f->expected->list[i].id;
-        if (members_find(ms, id) || members_is_removed(ms, id)) {
+        if ((counts_self || &f->expected->list[i] != f->self) &&
+            (members_find(ms, id) || members_is_removed(ms, id))) {
             return true;
         }
     }
@@ -486,12 +487,15 @@ static const char *formation_site_token(const struct formation *f,
     for (uint32_t i = 0; i <= f->expected->count; i++) {
         bool is_caller = i == f->expected->count;
         const struct formation_report *r = is_caller ? f->caller : &reports[i];
-        bool is_near =
-            is_caller ? !f->self->is_standby
-                      : f->expected->list[i].is_standby == f->self->is_standby;
-        if (r == NULL || r->token == NULL || !is_near ||
-            r->has_other_site != f->self->is_standby ||
+        if (r == NULL || r->token == NULL ||
             r->members.cluster_id != cluster_id) {
+            continue;
+        }
+        /* After a takeover, voters may still run with --standby-of. */
+        const struct member *m = members_find(&r->members, r->member_id);
+        if (is_caller
+                ? f->self->is_standby || (m ? m->is_standby : r->has_other_site)
+                : f->expected->list[i].is_standby != f->self->is_standby) {
             continue;
         }
         if (token && strcmp(token, r->token) != 0) {
@@ -515,7 +519,7 @@ static bool formation_belongs(struct formation *f,
     bool is_listed = formation_lists_cluster(f, d->cluster);
     /* A host that lists the cluster need not repeat its token. */
     if (theirs && strcmp(own, theirs) != 0 && (f->token || !is_listed) &&
-        !formation_has_founder(f, ms)) {
+        !formation_has_founder(f, ms, true)) {
         buf_printf(&d->why,
                    "not joining the cluster of %s, because its token is "
                    "\"%s\" and this node's is \"%s\": to join it, set "
@@ -528,6 +532,13 @@ static bool formation_belongs(struct formation *f,
                    "node lists none of its hosts, and is named %s instead of "
                    "%s: to join it, list its hosts",
                    f->self->name, old->name);
+        f->is_stranger = true;
+    } else if (!is_listed && old && f->expected->count > 1 &&
+               !formation_has_founder(f, ms, false)) {
+        buf_append_str(
+            &d->why,
+            "not joining the cluster of a connecting host, because this node "
+            "lists only hosts that are not in it: to join it, list its hosts");
         f->is_stranger = true;
     } else if (!is_listed && old == NULL && f->is_stranger) {
         buf_append_str(&d->why, "the old cluster no longer lists this host; "

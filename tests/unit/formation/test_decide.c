@@ -345,7 +345,7 @@ static void even_list_still_repairs(void **state)
 
 static void tokens_that_may_differ(void **state)
 {
-    enum { UNSET, UNREPORTED, MIXED, FOUNDER, STANDBY, TAKEN_OVER, COUNT };
+    enum { UNSET, UNREPORTED, MIXED, FOUNDER, STANDBY, COUNT };
     for (int i = 0; i < COUNT; i++) {
         struct situation s;
         begin(&s);
@@ -358,10 +358,8 @@ static void tokens_that_may_differ(void **state)
             s.reports[2].token = "stale";
         } else if (i == FOUNDER) {
             members_remove(&s.reports[0].members, s.f.self->id);
-        } else if (i == STANDBY) {
-            s.expected.list[SELF].is_standby = true;
         } else {
-            s.reports[0].has_other_site = s.reports[2].has_other_site = true;
+            s.expected.list[SELF].is_standby = true;
         }
         assert_int_equal(decide(&s, 1, ""), FORMATION_REPLACE);
         end(&s);
@@ -382,8 +380,16 @@ static void unlisted_cluster_needs_name_and_token(void **state)
     put(&s.own.members, 22, "b", "http://b:1", true);
     s.own.token = "production";
     assert_int_equal(decide(&s, 1, "its token is"), FORMATION_WAIT);
+    /* A voter that has taken over may still run with --standby-of. */
+    s.own.has_other_site = true;
+    s.own.member_id = 21;
+    assert_int_equal(decide(&s, 2, "its token is"), FORMATION_WAIT);
     s.f.token = "production";
-    assert_int_equal(decide(&s, 2, ""), FORMATION_REPLACE);
+    assert_int_equal(decide(&s, 3, "lists only hosts that are not in it"),
+                     FORMATION_WAIT);
+    /* Its list is merely outdated if it has one of the first members. */
+    members_remove(&s.own.members, s.expected.list[0].id);
+    assert_int_equal(decide(&s, 4, ""), FORMATION_REPLACE);
     end(&s);
 }
 
