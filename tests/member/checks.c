@@ -56,6 +56,10 @@ static void checks_force(struct world *w, uint32_t host)
             model_fail("begins a second recovery", host);
         }
     }
+    if (h->data.history != h->data.branch && !h->has_met_history &&
+        w->declared_lost == 0) {
+        model_fail("recovers again before it has met the recovered host", host);
+    }
     if (model_has_leader(w, host)) {
         model_fail("recovers a cluster that has a leader", host);
     }
@@ -91,7 +95,11 @@ static void checks_give_up(const struct world *w, uint32_t host,
 void checks_action(struct world *w, uint32_t host,
                    const struct member_decision *d)
 {
-    if (d->action == MEMBER_CLAIM) {
+    struct host *h = &w->hosts[host];
+    if (d->action == MEMBER_FOLLOW || d->action == MEMBER_PLEDGE) {
+        h->has_met_history =
+            d->action == MEMBER_PLEDGE && h->data.history != h->data.branch;
+    } else if (d->action == MEMBER_CLAIM) {
         w->declared_lost |= w->hosts[host].declared_lost;
     } else if (d->action == MEMBER_FORCE) {
         checks_force(w, host);

@@ -346,7 +346,7 @@ static bool model_execute(struct world *w, uint32_t host,
         return false;
     case MEMBER_FOLLOW:
         h->data.history = (uint8_t)(their_id - FIRST_HISTORY_ID);
-        h->data.survivor = NOBODY;
+        h->data.survivor = (uint8_t)d->id;
         model_stop(w, host);
         return false;
     case MEMBER_REJECT_RECOVERY:

@@ -51,6 +51,8 @@ struct host {
     /* For the checks: the hosts that were down, cut off or changed at some time
      * during the command, and those that took part in this host's recovery. */
     uint8_t missed, agreed;
+    /* It has had a report or a claim since it began to follow a recovery. */
+    uint8_t has_met_history;
 };
 
 struct history_state {

@@ -199,7 +199,7 @@ static void execute_pledge(struct node *n, uint64_t survivor)
             return;
         }
         log_warn(survivor ? "agreed to a recovery on another member"
-                          : "the recovery on another member has been abandoned",
+                          : "the recovery on another member has ended",
                  LOG_ID("remote-peer-id", survivor ? survivor : before));
     }
     if (survivor) {
@@ -233,7 +233,8 @@ static void execute_follow(struct node *n, const struct member_host *to)
              LOG_ID("history-id", to->report.lineage.history.id));
     n->state.followed_from = n->state.history.id;
     n->state.history = to->report.lineage.history;
-    n->state.survivor = 0;
+    /* That host may go down again before this one has caught up. */
+    n->state.survivor = to->report.member_id;
     execute_restart(n, node_state_save(n));
 }
 
