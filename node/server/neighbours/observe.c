@@ -195,16 +195,33 @@ static void observe_on_log_end(void *ctx, int err, int status,
     observe_end(s, MEMBER_REPORTED);
 }
 
+/* A member that was silent before another history appeared may be back, and
+ * know that this history is a mistake. */
+static void observe_forget_silence(struct node_observer *o)
+{
+    for (struct member_host *h = o->hosts; h < o->hosts + o->count; h++) {
+        if (h->contact == MEMBER_SILENT) {
+            h->contact = MEMBER_UNKNOWN;
+        }
+    }
+}
+
 static void observe_on_report(void *ctx, int err, int status,
                               const char *cluster_id, struct slice body)
 {
     struct observed *s = ctx;
     struct member_host *h = observe_host_of(s);
+    uint64_t history_before = h->report.lineage.history.id;
     s->exchange = NULL;
     formation_report_release(&h->report);
     bool has_report = err == 0 && status == 200 &&
                       formation_report_decode(body, &h->report) == 0;
     h->has_log_end = h->report.has_log_end;
+    uint64_t history_id = h->report.lineage.history.id;
+    if (history_id && history_id != history_before &&
+        history_id != s->observer->node->state.history.id) {
+        observe_forget_silence(s->observer);
+    }
     if (h->report.state == FORMATION_MEMBER && !h->has_log_end &&
         s->observer->needs_log_ends) {
         h->contact = MEMBER_UNKNOWN;
