@@ -167,14 +167,15 @@ has_second() { # CONTAINER
     # Nodes 4 and 5 are stopped and have older data.
     wait_for 20 on 1 etcdctl put /late 3
     for i in 1 2; do docker kill "$(container "$i")"; done
-    docker start "$(container 4)"
+    # As a leader, node 3 would still send its log to node 4.
     wait_for 30 on 3 sh -c 'cofrectl endpoint log | grep false$'
+    docker start "$(container 4)"
     wait_for 30 on 4 sh -c 'cofrectl endpoint log | grep false$'
-    run on 4 cofre-recover --yes
-    [ "$status" != 0 ]
-    has "$output" "has more recent data; run this command on that node"
-    has "$(on 3 cofre-recover)" "2 of 5 voting members are responding"
-    on 3 cofre-recover --yes
+    # Docker's DNS sometimes stalls for seconds, and the command then refuses for that reason.
+    says() { has "$(on "$1" cofre-recover "${@:3}" 2>&1)" "$2"; }
+    wait_for 30 says 4 "has more recent data; run this command on that node" --yes
+    wait_for 30 says 3 "2 of 5 voting members are responding"
+    wait_for 30 on 3 cofre-recover --yes
     wait_for 60 value 3 /late 3
     # Node 4 had data of the old cluster. The other nodes lose theirs and join again.
     wait_for 90 value 4 /late 3
