@@ -53,6 +53,23 @@ static uint64_t leave_find_successor(const struct member_view *v)
     return 0;
 }
 
+/* `absent`: a pod that had to leave first; NULL: none. */
+static void leave_explain_deadline(const struct member_view *v,
+                                   const struct member *absent, struct buf *why)
+{
+    if (!v->own->has_leader) {
+        buf_append_str(why, MEMBER_LEADERLESS_TEXT);
+        return;
+    }
+    buf_append_str(why, "the cluster rejected the removal: ");
+    if (absent) {
+        buf_printf(why, "%s also has to leave, but is not responding, and ",
+                   absent->name);
+    }
+    buf_append_str(why, "the remaining members would have no working quorum; "
+                        "start or remove those that are down first");
+}
+
 bool member_decide_leave(const struct member_view *v, struct member_decision *d)
 {
     const struct members *ms = &v->own->members;
@@ -79,19 +96,7 @@ bool member_decide_leave(const struct member_view *v, struct member_decision *d)
         return member_choose(d, MEMBER_REFUSE, 0, NULL);
     }
     if (v->request_ms >= DEADLINE_MS && v->may_propose) {
-        buf_append_str(&d->text, "the cluster rejected the removal: ");
-        if (next != self) {
-            buf_printf(&d->text,
-                       "%s also has to leave, but is not responding, and ",
-                       next->name);
-        }
-        buf_append_str(
-            &d->text,
-            v->own->has_leader
-                ? "the remaining members would have no working "
-                  "quorum; start or remove those that are down first"
-                : "this node has no leader. If the others have one, stop this "
-                  "node, and run cofrectl member remove there");
+        leave_explain_deadline(v, next == self ? NULL : next, &d->text);
         return member_choose(d, MEMBER_REFUSE, 0, NULL);
     }
     if (!is_turn || !v->may_propose || !v->own->has_leader) {

@@ -61,6 +61,8 @@ struct member_request {
  * is another file: "ID 0\n" if granted or "ID 1\n" if not, and then a text. */
 #define MEMBER_REQUEST_FILE "request"
 #define MEMBER_RESPONSE_FILE "response"
+/* After this refusal, cofre-leave turns to the other members. */
+#define MEMBER_LEADERLESS_TEXT "this node cannot reach a leader"
 void member_request_encode(const struct member_request *r, struct buf *out);
 int member_request_decode(struct slice json, /* ERR_INVALID */
                           struct member_request *ret);

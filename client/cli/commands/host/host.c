@@ -1,8 +1,4 @@
-/*
- * host leave: removes the node of this host from its cluster permanently. The
- * kit has it as cofre-leave. The cluster rejects this if the remaining members
- * would have no quorum. The data of the node are kept.
- */
+/* The `host` commands, and how they find and ask the node of this host. */
 #include "host.h"
 
 #include <ctype.h>
@@ -120,13 +116,12 @@ static bool host_is_at(struct cli *x, const struct host_node *h,
 }
 
 /* A shell often has the endpoints of the whole cluster. */
-void host_find_local(struct cli *x, struct host_node *ret)
+void host_find_endpoint(struct cli *x, const struct host_node *h)
 {
     size_t count;
-    host_find_process(x, ret);
     char **urls = cli_endpoints(x, &count);
     for (size_t i = 0; i < count; i++) {
-        if (host_is_at(x, ret, urls[i], count == 1)) {
+        if (host_is_at(x, h, urls[i], count == 1)) {
             pflag_find(&x->flags, "endpoints")->text = urls[i];
             return;
         }
@@ -134,7 +129,7 @@ void host_find_local(struct cli *x, struct host_node *ret)
     cli_exit(CLI_EXIT_BAD_ARGS,
              "the node for %s is not responding at %s; set ETCDCTL_ENDPOINTS "
              "to that node's client URL",
-             ret->data_dir, pflag_text(&x->flags, "endpoints"));
+             h->data_dir, pflag_text(&x->flags, "endpoints"));
 }
 
 const char *host_path(struct cli *x, const struct host_node *h,
@@ -143,8 +138,9 @@ const char *host_path(struct cli *x, const struct host_node *h,
     return arena_printf(&x->flags.arena, "%s/%s", h->data_dir, name);
 }
 
-void host_put(struct cli *x, const struct host_node *h, const char *name,
-              struct slice text)
+/* Returns the error as a text; NULL: there was none. */
+static const char *host_try_put(struct cli *x, const struct host_node *h,
+                                const char *name, struct slice text)
 {
     const char *path = host_path(x, h, name);
     struct stat directory;
@@ -154,8 +150,17 @@ void host_put(struct cli *x, const struct host_node *h, const char *name,
          lchown(path, directory.st_uid, directory.st_gid) != 0)) {
         number = errno;
     }
-    if (number) {
-        cli_exit(CLI_EXIT_IO, "%s: %s", path, strerror(number));
+    return number
+               ? arena_printf(&x->flags.arena, "%s: %s", path, strerror(number))
+               : NULL;
+}
+
+void host_put(struct cli *x, const struct host_node *h, const char *name,
+              struct slice text)
+{
+    const char *error = host_try_put(x, h, name, text);
+    if (error) {
+        cli_exit(CLI_EXIT_IO, "%s", error);
     }
 }
 
@@ -179,8 +184,8 @@ static const char *host_read_response(struct cli *x, const char *path,
     return result;
 }
 
-const char *host_ask(struct cli *x, const struct host_node *h,
-                     struct member_request *rq, bool *ret_is_granted)
+int host_ask(struct cli *x, const struct host_node *h,
+             struct member_request *rq, const char **ret_text)
 {
     const char *request = host_path(x, h, MEMBER_REQUEST_FILE);
     const char *response = host_path(x, h, MEMBER_RESPONSE_FILE);
@@ -189,59 +194,34 @@ const char *host_ask(struct cli *x, const struct host_node *h,
     flock(open(h->data_dir, O_RDONLY | O_CLOEXEC), LOCK_EX);
     rq->id = clock_now_ns();
     member_request_encode(rq, &json);
-    host_put(x, h, MEMBER_REQUEST_FILE, buf_slice(&json));
+    *ret_text = host_try_put(x, h, MEMBER_REQUEST_FILE, buf_slice(&json));
     buf_release(&json);
+    if (*ret_text) {
+        return CLI_EXIT_IO;
+    }
     for (int waited_ms = 0; waited_ms < RESPONSE_MS; waited_ms += POLL_MS) {
         bool is_taken = access(request, F_OK) != 0;
         /* A node that is still starting ignores the signal. */
         bool runs = kill(h->process, SIGURG) == 0;
-        const char *text = host_read_response(x, response, rq, ret_is_granted);
-        if (text) {
-            return text;
+        bool is_granted;
+        *ret_text = host_read_response(x, response, rq, &is_granted);
+        if (*ret_text) {
+            return is_granted ? 0 : CLI_EXIT_ERROR;
         }
         if (!runs || (!is_taken && waited_ms >= TAKE_MS)) {
             break;
         }
         usleep(POLL_MS * 1000);
     }
-    cli_exit(CLI_EXIT_BAD_CONNECTION,
-             unlink(request) == 0
-                 ? "the node for %s is not responding: it has no usable data, "
-                   "or still runs an older version of cofre; check its log"
-                 : "the node for %s has stopped or is not responding; check "
-                   "its log",
-             h->data_dir);
-}
-
-/* ---- leave ---- */
-
-static void host_run_leave(struct cli *x, int argc, char **argv)
-{
-    struct host_node h;
-    struct buf container = BUF_INIT(SIZE_MAX);
-    struct member_request rq = {.kind = MEMBER_LEAVE};
-    bool has_left;
-    if (argc) {
-        cli_refuse_usage(x, "this command takes no arguments; it applies to "
-                            "the node running on this host");
-    }
-    cli_begin_local(x, CLI_TEXT_ONLY);
-    snprintf(rq.set, sizeof rq.set, "%s", pflag_text(&x->flags, "statefulset"));
-    rq.replicas = pflag_int(&x->flags, "replicas");
-    host_find_process(x, &h);
-    container_id(&container);
-    host_put(x, &h, CONTAINER_LEAVING, buf_slice(&container));
-    const char *why = host_ask(x, &h, &rq, &has_left);
-    if (has_left) {
-        host_put(x, &h, CONTAINER_LEFT, buf_slice(&container));
-    }
-    unlink(host_path(x, &h, CONTAINER_LEAVING));
-    buf_release(&container);
-    if (!has_left) {
-        cli_exit(CLI_EXIT_ERROR, "%s", why);
-    }
-    puts("This node has left the cluster. You can now remove its container or "
-         "disable its service.");
+    *ret_text = arena_printf(
+        &x->flags.arena,
+        unlink(request) == 0
+            ? "the node for %s is not responding: it has no usable data, "
+              "or still runs an older version of cofre; check its log"
+            : "the node for %s has stopped or is not responding; check "
+              "its log",
+        h->data_dir);
+    return CLI_EXIT_BAD_CONNECTION;
 }
 
 /* ---- has-left: for the start scripts ---- */

@@ -13,8 +13,8 @@ struct host_node {
 /* Finds the node. If several run here, ETCD_DATA_DIR selects one. Exits the
  * process if there is none. */
 void host_find_process(struct cli *x, struct host_node *ret);
-/* The same, and reduces --endpoints to the node's own. */
-void host_find_local(struct cli *x, struct host_node *ret);
+/* Reduces --endpoints to the node's own, or exits the process. */
+void host_find_endpoint(struct cli *x, const struct host_node *h);
 /* The path of a file in the node's data directory. */
 const char *host_path(struct cli *x, const struct host_node *h,
                       const char *name);
@@ -24,10 +24,14 @@ const char *host_path(struct cli *x, const struct host_node *h,
 void host_put(struct cli *x, const struct host_node *h, const char *name,
               struct slice text);
 
-/* Sends a request to the node, and returns the text of its response. Exits the
- * process if the node does not respond. */
-const char *host_ask(struct cli *x, const struct host_node *h,
-                     struct member_request *rq, bool *ret_is_granted);
+/* Sends a request to the node, and returns an exit status: 0 if it is granted,
+ * CLI_EXIT_ERROR if it is refused, and another one without a response. Always
+ * sets *ret_text, to the response or the error. */
+int host_ask(struct cli *x, const struct host_node *h,
+             struct member_request *rq, const char **ret_text);
+
+/* host_leave.c */
+void host_run_leave(struct cli *x, int argc, char **argv);
 
 /* host_volume.c */
 void host_run_data_dir(struct cli *x, int argc, char **argv);

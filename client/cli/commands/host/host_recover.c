@@ -89,7 +89,8 @@ static void recover_join(struct cli *x)
 {
     struct host_node h;
     char time_text[TEXT_STAMP_SIZE];
-    host_find_local(x, &h);
+    host_find_process(x, &h);
+    host_find_endpoint(x, &h);
     if (!pflag_bool(&x->flags, "yes")) {
         printf(
             "This node will abandon its own cluster and join the cluster of "
@@ -120,7 +121,7 @@ void host_run_recover(struct cli *x, int argc, char **argv)
 {
     struct host_node h;
     struct member_request rq = {.kind = MEMBER_RECOVER};
-    bool is_granted;
+    const char *verdict;
     if (argc) {
         cli_refuse_usage(
             x,
@@ -135,9 +136,9 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     snprintf(rq.lost, sizeof rq.lost, "%s", pflag_text(&x->flags, "lost"));
     host_find_process(x, &h);
     recover_find_serving(x, &h, &rq);
-    const char *verdict = host_ask(x, &h, &rq, &is_granted);
-    if (!is_granted) {
-        cli_exit(CLI_EXIT_ERROR, "%s", verdict);
+    int status = host_ask(x, &h, &rq, &verdict);
+    if (status) {
+        cli_exit(status, "%s", verdict);
     }
     fputs(verdict, stdout);
     if (rq.is_confirmed) {
