@@ -156,9 +156,11 @@ lint_symbols() {
 lint_executors() {
     calls='node_state_enter|lifecycle_enter|lifecycle_begin_history|replacement_note_added|boot_set_aside'
     calls="$calls|node_aside_(record|record_store|move|keep_log|keep_replaced|delete_log)"
+    calls="$calls|node_repair_(set_aside|keep_damaged|finish|choose)"
     if grep -E '^node/(server|features)/.*\.c$' "$work/sources" |
         grep -vE '^node/server/(lifecycle/execute\.c|start/|aside/aside\.c|member/state(_markers)?\.c|repair/replace_file\.c)' |
-        xargs grep -HnE "\b($calls)\(|state(\.|->)(phase|survivor|recovers) = " >"$work/out"; then
+        xargs grep -HnE "\b($calls)\(|state(\.|->)(phase|survivor|recovers) = " |
+        grep -vE '^[^:]*:[0-9]+:(void|/\*) ' >"$work/out"; then
         sed 's/$/   only an executor may do this/' "$work/out"
         return 1
     fi

@@ -54,6 +54,9 @@
     X(MEMBER_SILENCE_RELEASES) /* takes a silent survivor for lost */       \
     X(MEMBER_STANDBY_IGNORED) /* prefers any voter's log to a standby's */  \
     X(MEMBER_STANDBY_DROPPED) /* a standby gives up its copy in a recovery */ \
+    X(MEMBER_SOURCE_ASSUMED) /* takes any peer for the source of a store */ \
+    X(MEMBER_IDENTITY_IGNORED) /* joins whatever its name and token */ \
+    X(MEMBER_EVEN_LIST_REFUSED) /* an even number of hosts prevents repairs */ \
     /* The simulator of tests/life has to find those that begin with LIFE_. */ \
     X(LIFE_HISTORY_IGNORED) /* exchanges messages with another history */   \
     X(LIFE_CONTRADICTION_IGNORED) /* follows a contradicting leader */      \

@@ -40,7 +40,7 @@ static void on_pass(struct pass_hook *h)
     if (n->replica && !(n->restarts && n->repair.lacks_store)) {
         node_lifecycle_pass(n);
         replica_pass(n->replica, loop_now_ms(n->loop));
-        node_repair_check(n, node_survey_find_store);
+        node_repair_pass(n);
     }
 }
 
@@ -200,12 +200,13 @@ static int run_serve(struct node *n)
         node_publish_start(n);
         node_corruption_start(n);
     }
-    node_repair_start(n);
     if (has_store) {
+        node_repair_tick(n);
         node_scrub_start(n);
         node_neighbours_start(n);
         node_root_password_start(n);
     } else {
+        node_repair_request_start(n, node_lifecycle_lacks_store);
         /* The repair may take longer than systemd's start timeout. */
         net_notify_ready();
     }

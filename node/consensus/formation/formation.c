@@ -640,7 +640,11 @@ formation_join(struct formation *f, const struct formation_report *reports,
             return FORMATION_BOOTSTRAP;
         }
     }
-    if (!formation_belongs(f, reports, m, d)) {
+    if (HAS_BUG(MEMBER_EVEN_LIST_REFUSED) && f->listed_count == 2) {
+        return FORMATION_WAIT;
+    }
+    if (!HAS_BUG(MEMBER_IDENTITY_IGNORED) &&
+        !formation_belongs(f, reports, m, d)) {
         return FORMATION_WAIT;
     }
     if (!d->cluster->has_leader) {

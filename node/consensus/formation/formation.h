@@ -93,6 +93,8 @@ struct formation_report {
     bool has_log_end; /* it reports the rest, and takes part in recoveries */
     uint64_t last_term, last_index; /* the last entry of its log */
     bool lacks_store;
+    bool is_unready; /* its store is missing or damaged, or it is still joining
+                      */
     /* The member that it has agreed to recover from, possibly itself; 0: none.
      */
     uint64_t survivor;

@@ -49,9 +49,10 @@ void formation_report_encode(const struct formation_report *r, struct buf *out)
     if (r->has_log_end) {
         buf_printf(out,
                    ",\"last_term\":\"%" PRIx64 "\",\"last_index\":\"%" PRIx64
-                   "\",\"survivor\":\"%" PRIx64 "\",\"store\":%s",
+                   "\",\"survivor\":\"%" PRIx64 "\",\"store\":%s,\"ready\":%s",
                    r->last_term, r->last_index, r->survivor,
-                   r->lacks_store ? "false" : "true");
+                   r->lacks_store ? "false" : "true",
+                   r->is_unready ? "false" : "true");
     }
     char history[HISTORY_TEXT_SIZE];
     struct bytes *lineage = lineage_encode(&r->lineage);
@@ -160,6 +161,7 @@ static int formation_read_member(const json_t *root, const char *members,
     r->last_index = formation_read_number(json_object_get(root, "last_index"));
     r->survivor = formation_read_number(json_object_get(root, "survivor"));
     r->lacks_store = json_is_false(json_object_get(root, "store"));
+    r->is_unready = json_is_false(json_object_get(root, "ready"));
     return err;
 }
 

@@ -283,6 +283,15 @@ static void member_check_evidence(const struct member_view *v,
         assert(v->request.is_confirmed && !v->own->has_leader &&
                !v->own->lacks_store && v->own->survivor == v->own->member_id);
         break;
+    case MEMBER_SET_STORE_ASIDE:
+        assert(v->store == MEMBER_STORE_DAMAGED);
+        break;
+    case MEMBER_PUT_STORE_BACK:
+        assert(v->own->lacks_store);
+        break;
+    case MEMBER_FINISH_REPAIR:
+        assert(v->has_flushed && v->has_compared);
+        break;
     case MEMBER_REMOVE:
         assert(v->request.kind == MEMBER_LEAVE);
         break;
@@ -298,7 +307,7 @@ void member_decide(const struct member_view *v, struct member_decision *ret)
                                  struct member_decision *) = {
         member_decide_log,    member_decide_history, member_decide_yield,
         member_decide_pledge, member_decide_request, member_decide_join,
-        member_decide_site,
+        member_decide_site,   member_decide_store,
     };
     *ret = (struct member_decision){.text = BUF_INIT(TEXT_BYTES_MAX)};
     if (v->state->phase == LIFECYCLE_REMOVED || v->state->recovers) {

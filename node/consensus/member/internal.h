@@ -40,4 +40,8 @@ bool member_decide_recovery(const struct member_view *v,
 bool member_decide_leave(const struct member_view *v,
                          struct member_decision *d);
 
+/* store.c */
+bool member_decide_store(const struct member_view *v,
+                         struct member_decision *d);
+
 #endif

@@ -25,6 +25,7 @@ struct member_host {
     uint64_t listed_id; /* the member that is listed there; 0: none */
     bool is_expected;   /* it is in --initial-cluster or --standby-of */
     bool is_own_site;   /* it is only in --initial-cluster */
+    bool is_connected;  /* Raft has a connection to the listed member */
     enum member_contact contact;
     bool has_result;        /* a request has ended, however long ago */
     uint32_t failure_count; /* consecutive ones, since the operator's request */
@@ -85,6 +86,19 @@ enum member_told {
     MEMBER_TOLD_LEFT_BEHIND,
 };
 
+enum member_store {
+    MEMBER_STORE_USUAL,    /* no repair is due */
+    MEMBER_STORE_DAMAGED,  /* it still serves its other keys */
+    MEMBER_STORE_REPLACED, /* a new one is on disk beside the damaged one */
+};
+
+/* How the requests of a member without a store have fared. */
+struct member_store_requests {
+    uint32_t denial_count; /* consecutive responses "no store either" */
+    uint64_t waited_ms;
+    uint64_t alone_ms; /* since a peer was last connected */
+};
+
 struct member_view {
     const struct lifecycle *state;
     /* Its `survivor` is this member while it asks the others to agree. */
@@ -102,6 +116,10 @@ struct member_view {
     bool has_lost_entries;
     /* Raft has found that this leader's branch replaces the log; 0: none. */
     uint64_t superseded_by, superseded_term;
+    enum member_store store;
+    bool can_rebuild; /* a damaged store, from the log */
+    /* NULL, unless it has no store and is about to request one again. */
+    const struct member_store_requests *store_requests;
     enum member_removal removal;
     enum member_told told;
     /* No membership change of this member is under way, or has just failed. */
@@ -126,6 +144,10 @@ enum member_action {
     MEMBER_REPLACE_SELF, /* restart, and have the cluster replace it */
     MEMBER_SUPERSEDE,    /* restart with an empty log, as the same member */
     MEMBER_YIELD,        /* restart, and join the cluster of `host` */
+    /* Repairs. */
+    MEMBER_SET_STORE_ASIDE, /* restart without the store */
+    MEMBER_PUT_STORE_BACK,  /* restart with the damaged store */
+    MEMBER_FINISH_REPAIR,   /* delete the damaged store */
     /* Recoveries. */
     MEMBER_CLAIM,  /* ask the others to agree */
     MEMBER_PLEDGE, /* store `id` as the survivor; 0 releases the pledge */
@@ -151,6 +173,9 @@ struct member_decision {
     /* A rule lacks evidence, so the hosts must be asked, whatever the action.
      */
     bool needs_reports;
+    /* Why a damaged store is not repaired yet, for the log; NULL: no reason is
+     * known. */
+    const char *repair_obstacle;
     struct buf text; /* for the operator; the caller releases it */
 };
 

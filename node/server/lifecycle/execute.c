@@ -15,6 +15,7 @@
 #include "server/neighbours/observe.h"
 #include "server/peers/forward.h"
 #include "server/process/restart.h"
+#include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/store/store.h"
 
@@ -30,6 +31,7 @@ struct node_lifecycle {
     struct member_request request;
     uint64_t request_began_ms, signaled_ms;
     char *copy_age;
+    bool has_damage;
     bool is_proposing;
     uint32_t proposal_count;
     uint64_t next_proposal_ms, decided_ms;
@@ -69,6 +71,7 @@ static void execute_make_view(struct node *n, struct formation_report *own,
         .request_ms = now - l->request_began_ms,
         .copy_age = l->copy_age,
     };
+    node_repair_view(n, ret);
 }
 
 /* ---- requests ---- */
@@ -81,7 +84,7 @@ static void execute_end_request(struct node *n, bool is_granted,
         node_request_respond(n, &l->request, is_granted, text);
     }
     l->request.kind = MEMBER_NO_REQUEST;
-    n->observer->needs_log_ends = false;
+    n->observer->needs_log_ends = l->has_damage;
     /* The pledges must stay until the new history is reported. */
     n->observer->claim = n->state.recovers ? n->observer->claim : NULL;
     free(l->copy_age);
@@ -297,6 +300,15 @@ static bool execute_action(struct node *n, const struct member_view *v,
     case MEMBER_YIELD:
         execute_yield(n, d->host);
         return false;
+    case MEMBER_SET_STORE_ASIDE:
+        node_repair_set_aside(n);
+        return false;
+    case MEMBER_PUT_STORE_BACK:
+        node_repair_keep_damaged(n);
+        return false;
+    case MEMBER_FINISH_REPAIR:
+        node_repair_finish(n);
+        break;
     case MEMBER_CLAIM:
         execute_claim(n);
         break;
@@ -333,6 +345,19 @@ static bool execute_action(struct node *n, const struct member_view *v,
     return true;
 }
 
+/* The same fault may have damaged the other stores since their last reports.
+ * Returns whether the damage is new. */
+static bool execute_note_damage(struct node *n)
+{
+    bool is_new = !n->lifecycle->has_damage && !n->repair.lacks_store &&
+                  node_repair_state(n);
+    if (is_new) {
+        n->lifecycle->has_damage = n->observer->needs_log_ends = true;
+        node_observe_forget(n, true);
+    }
+    return is_new;
+}
+
 /* `event` has the fields of the view that hold only now. */
 static void execute_decide(struct node *n, const struct member_view *event)
 {
@@ -346,6 +371,7 @@ static void execute_decide(struct node *n, const struct member_view *event)
         struct formation_report own;
         struct member_view v;
         struct member_decision d;
+        execute_note_damage(n);
         execute_make_view(n, &own, &v);
         v.told = event->told;
         if (event->request.kind != MEMBER_NO_REQUEST) {
@@ -353,7 +379,11 @@ static void execute_decide(struct node *n, const struct member_view *event)
         }
         v.claim = event->claim;
         v.claim_lost = event->claim_lost;
+        v.store_requests = event->store_requests;
         member_decide(&v, &d);
+        if (d.repair_obstacle) {
+            node_repair_log_damage(n, d.repair_obstacle);
+        }
         continues = execute_action(n, &v, &d);
         if (d.needs_reports && !n->stopping) {
             node_observe_ask_all(n, POLL_MS);
@@ -368,7 +398,8 @@ static const struct member_view no_event;
 void node_lifecycle_pass(struct node *n)
 {
     const struct raft_status *now = replica_status(n->replica);
-    if (now->superseded_by || now->lost_index) {
+    if (now->superseded_by || now->lost_index ||
+        (n->observer && execute_note_damage(n))) {
         execute_decide(n, &no_event);
     }
 }
@@ -392,6 +423,12 @@ void node_lifecycle_told(struct node *n, enum member_told told)
     if (n->observer && !n->stopping) {
         node_observe_ask_all(n, DECIDE_INTERVAL_MS);
     }
+}
+
+void node_lifecycle_lacks_store(struct node *n,
+                                const struct member_store_requests *so_far)
+{
+    execute_decide(n, &(struct member_view){.store_requests = so_far});
 }
 
 void node_host_answer(struct node *n, struct slice body,

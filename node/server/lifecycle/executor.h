@@ -1,7 +1,7 @@
 /*
  * Builds the view of a running member, and executes what member_decide()
  * returns. Nothing else in a running member changes its phase, its history or
- * its pledge. Loop thread only.
+ * its pledge, or moves its data. Loop thread only.
  */
 #ifndef SERVER_EXECUTOR_H
 #define SERVER_EXECUTOR_H
@@ -12,10 +12,13 @@
 /* execute.c */
 void node_lifecycle_start(struct node *n);
 void node_lifecycle_stop(struct node *n);
-/* Before each pass: acts at once if Raft has found that the log is unusable. */
+/* Before each pass: acts immediately if the log or the store is unusable. */
 void node_lifecycle_pass(struct node *n);
 void node_lifecycle_tick(struct node *n); /* every heartbeat interval */
 void node_lifecycle_told(struct node *n, enum member_told told);
+/* The callback of node_repair_request_start(). */
+void node_lifecycle_lacks_store(struct node *n,
+                                const struct member_store_requests *so_far);
 /* Handles GET PEER_HOST_PATH, whose body may be a claim. */
 void node_host_answer(struct node *n, struct slice body,
                       struct peer_request *rq);

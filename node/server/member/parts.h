@@ -121,6 +121,8 @@ struct node_host {
 
 /* ---- repair/ ---- */
 
+struct member_store_requests;
+
 struct node_repair {
     bool lacks_store;      /* this member votes, but serves no clients */
     bool log_is_complete;  /* at start: every entry since index 1, and usable to
@@ -134,7 +136,6 @@ struct node_repair {
                                   named this action */
     bool is_put_back; /* no peer sent a store, so the damaged one is served */
     bool was_denied;  /* the peers responded that they have none either */
-    uint64_t next_check_ms; /* of node_repair_check() */
     bool
         log_is_damaged; /* old segments are damaged; scrub.c will delete them */
     struct node_corruption *corruption;
@@ -148,6 +149,8 @@ struct node_repair {
                            of a snapshot */
     uint64_t source_id; /* peer that got the last request */
     struct timer *timer;
+    void (*before_request)(struct node *n,
+                           const struct member_store_requests *so_far);
     bool is_requesting;
     uint32_t next_source; /* modulo their number */
     /* Consecutive 404 and 410 responses. */

@@ -11,6 +11,7 @@
 #include "server/history/history.h"
 #include "server/member/node.h"
 #include "server/peers/fetch.h"
+#include "server/repair/repair.h"
 
 enum {
     REQUEST_TIMEOUT_MS = 2000,
@@ -112,6 +113,7 @@ struct formation_report node_own_report(struct node *n)
         .last_term = replica_status(n->replica)->last_term,
         .last_index = replica_status(n->replica)->last_index,
         .lacks_store = n->repair.lacks_store,
+        .is_unready = node_repair_state(n) || !n->has_joined,
         .survivor = n->observer->claim ? n->id : n->state.survivor,
     };
     r.members.cluster_id = n->cluster_id;
@@ -190,6 +192,7 @@ static void observe_on_log_end(void *ctx, int err, int status,
         h->report.last_term = r->last_term;
         h->report.last_index = r->last_index;
         h->report.lacks_store = r->repair != NULL;
+        h->report.is_unready = r->unready[0] != '\0';
         pbf__report__free_unpacked(r, NULL);
     }
     observe_end(s, MEMBER_REPORTED);
@@ -346,6 +349,9 @@ void node_observe_update(struct node *n)
     }
     observe_drop_from(o, next);
     for (uint32_t i = 0; i < o->count; i++) {
+        struct member_host *h = &o->hosts[i];
+        h->is_connected =
+            h->listed_id && peer_is_active(n->peers, h->listed_id);
         observe_expire(n, i);
     }
 }

@@ -13,8 +13,6 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "repair_decide.h"
-#include "server/aside/aside.h"
 #include "server/leadership/stop.h"
 #include "server/member/state.h"
 #include "server/metrics/metrics.h"
@@ -26,7 +24,6 @@ enum {
     /* A longer log would not fit in the memory that a start uses for it: see
        boot_log_init(). */
     SEGMENTS_MAX = NODE_LOG_BYTES_WAITED_MAX / 64000000,
-    CHECK_INTERVAL_MS = 1000, /* while a repair is not possible */
 };
 
 /* Environment variable of the restart by node_repair_keep_damaged(), and its
@@ -126,26 +123,33 @@ void node_repair_choose(struct node *n, struct boot_log *log)
 
 /* ---- while it runs ---- */
 
-/* Whether the connected peers are a quorum without this member, so that the
- * cluster serves during the restart. With two voters the other one has to
- * suffice. */
-static bool repair_others_have_quorum(struct node *n)
+static const struct kvdb_damage *repair_damage(const struct node *n)
 {
-    const struct raft_conf_state *conf = raft_conf(replica_raft(n->replica));
-    uint32_t quorum = members_quorum(conf->voter_count), others = 0;
-    bool votes = false;
-    for (uint32_t i = 0; i < conf->voter_count; i++) {
-        votes |= conf->voters[i] == n->id;
-        others += conf->voters[i] != n->id &&
-                  peer_is_active(n->peers, conf->voters[i]);
-    }
-    uint32_t all = conf->voter_count - votes;
-    return others >= (quorum < all ? quorum : all);
+    static const struct kvdb_damage earlier = {
+        .what = "it was found before the last restart"};
+    return kvdb_damage()           ? kvdb_damage()
+           : n->repair.is_put_back ? &earlier
+                                   : NULL;
 }
 
-static void repair_log_damage(struct node *n, const struct kvdb_damage *d,
-                              const char *what_follows)
+void node_repair_view(const struct node *n, struct member_view *v)
 {
+    const struct node_repair *m = &n->repair;
+    if (m->lacks_store) {
+        return;
+    }
+    if (repair_damage(n)) {
+        v->store = MEMBER_STORE_DAMAGED;
+        v->can_rebuild = !m->is_put_back && repair_can_rebuild(n);
+    } else if (m->has_damaged_file && v->has_flushed &&
+               mvcc_durable_index(n->store.mvcc) >= m->damaged_index) {
+        v->store = MEMBER_STORE_REPLACED;
+    }
+}
+
+void node_repair_log_damage(struct node *n, const char *what_follows)
+{
+    const struct kvdb_damage *d = repair_damage(n);
     if (n->repair.logged_action != what_follows) {
         n->repair.logged_action = what_follows;
         log_error("the store is damaged", LOG_STR("path", n->paths.store),
@@ -155,72 +159,23 @@ static void repair_log_damage(struct node *n, const struct kvdb_damage *d,
     }
 }
 
-void node_repair_check(struct node *n, int (*find_store)(struct node *n))
+void node_repair_set_aside(struct node *n)
 {
-    static const struct kvdb_damage earlier = {
-        .what = "it was found before the last restart"};
-    const struct kvdb_damage *d = kvdb_damage();
-    d = d == NULL && n->repair.is_put_back ? &earlier : d;
-    if (d == NULL || n->stopping || n->restarts || n->repair.lacks_store) {
+    if (node_fault_set_aside() != 0) {
+        node_repair_log_damage(
+            n, "no automatic repair: the file cannot be renamed");
         return;
     }
-    if (n->store.db) {
-        /* other keys can still be read */
-        kvdb_poll(n->store.db);
-    }
-    uint64_t now_ms = loop_now_ms(n->loop);
-    int err = now_ms < n->repair.next_check_ms ? ERR_AGAIN : find_store(n);
-    if (err == ERR_AGAIN) {
-        return;
-    }
-    n->repair.next_check_ms = now_ms + CHECK_INTERVAL_MS;
-    const struct repair_damaged facts = {
-        .log_is_complete = !n->repair.is_put_back && repair_can_rebuild(n),
-        .peer_has_store = err == 0,
-        .others_have_quorum = repair_others_have_quorum(n),
-    };
-    switch (repair_decide(&facts)) {
-    case REPAIR_AWAIT_SOURCE:
-        repair_log_damage(
-            n, d,
-            "no automatic repair: no other member can send a snapshot; start "
-            "one that has an intact store, or save the readable keys and "
-            "restore from a backup");
-        return;
-    case REPAIR_AWAIT_QUORUM:
-        repair_log_damage(n, d,
-                          "this member will repair its store as soon as a "
-                          "majority of the other members is connected");
-        return;
-    case REPAIR_SET_ASIDE:
-        break;
-    }
-    int number = node_fault_set_aside();
-    if (number) {
-        repair_log_damage(n, d,
-                          "no automatic repair: the file cannot be renamed");
-        return;
-    }
-    repair_log_damage(n, d,
-                      "the file has been moved aside, and this member will "
-                      "restart without it");
+    node_repair_log_damage(
+        n, "the file has been moved aside, and this member will "
+           "restart without it");
     file_sync_directory(n->paths.member);
     n->restarts = true;
     node_stop(n);
 }
 
-void node_repair_tick(struct node *n)
+void node_repair_finish(struct node *n)
 {
-    if (n->repair.lacks_store || n->stopping || n->store.mvcc == NULL) {
-        return;
-    }
-    node_fault_handle(n, repair_may_have_source(n, &n->members));
-    node_copies_save(n);
-    if (!n->repair.has_damaged_file || !node_aside_is_compared(n) ||
-        mvcc_durable_index(n->store.mvcc) == 0 ||
-        mvcc_durable_index(n->store.mvcc) < n->repair.damaged_index) {
-        return;
-    }
     n->repair.has_damaged_file = false;
     n->repair.repaired_s = clock_unix_s();
     log_warn("the store has been repaired; check the disk",
@@ -234,12 +189,20 @@ void node_repair_tick(struct node *n)
     }
 }
 
-void node_repair_start(struct node *n)
+void node_repair_pass(struct node *n)
 {
-    if (n->repair.lacks_store) {
-        node_repair_request_start(n);
-    } else {
-        node_repair_tick(n);
+    if (n->store.db && !n->stopping && !n->restarts && !n->repair.lacks_store &&
+        repair_damage(n)) {
+        /* other keys can still be read */
+        kvdb_poll(n->store.db);
+    }
+}
+
+void node_repair_tick(struct node *n)
+{
+    if (!n->repair.lacks_store && !n->stopping && n->store.mvcc) {
+        node_fault_handle(n, repair_may_have_source(n, &n->members));
+        node_copies_save(n);
     }
 }
 
@@ -258,8 +221,13 @@ void node_repair_diverged(struct node *n)
 
 /* ---- without a store ---- */
 
-void node_repair_keep_damaged(struct node *n, bool was_denied)
+void node_repair_keep_damaged(struct node *n)
 {
+    bool was_denied = false;
+    for (uint32_t i = 0; i < n->joined.count; i++) {
+        was_denied |= peer_is_active(n->peers, n->joined.list[i].id);
+    }
+    n->repair.peers_without_store = 0;
     if (repair_put_back_damaged(n)) {
         setenv(NO_SOURCE, was_denied ? NO_SOURCE_DENIED : NO_SOURCE_ABSENT, 1);
         node_restart_soon(n);

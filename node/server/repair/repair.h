@@ -10,7 +10,7 @@
  *        clients, and requests a snapshot from another member
  *     -> the snapshot becomes the store, and the process restarts
  *
- * repair_decide.h says when the first step waits, and when it is undone.
+ * member_decide() says when the first step waits, and when it is undone.
  *
  * For Raft, a member without a store is an ordinary follower, since its log is
  * complete: it acknowledges entries and votes, but never leads. So a repair
@@ -23,6 +23,7 @@
 #include <inttypes.h>
 
 #include "lineage/lineage.h"
+#include "member/member.h"
 #include "peer/peer.h"
 #include "replica/replica.h"
 
@@ -33,20 +34,20 @@ struct node;
 /* At start, before the store is opened: if there is none, decides whether it is
  * rebuilt from the log, received from a peer, or the damaged one again. */
 void node_repair_choose(struct node *n, struct boot_log *log);
-/* When the ports are open. A member without a store begins to request one. */
-void node_repair_start(struct node *n);
-/* After each pass: begins a repair if a read has found damage, and a
- * replacement is available. `find_store` is node_survey_find_store(). */
-void node_repair_check(struct node *n, int (*find_store)(struct node *n));
-/* Every NODE_UPKEEP_INTERVAL_MS: ends a repair whose store is complete. */
+void node_repair_pass(struct node *n); /* after each pass */
+/* When the ports are open, and then every NODE_UPKEEP_INTERVAL_MS. */
 void node_repair_tick(struct node *n);
 /* Appends the metrics of repairs. */
 void node_metrics_repair(struct node *n, struct buf *out);
 
-/* No member can send a store. Restarts the process with the damaged one, which
- * is then used until a member has an intact one. `was_denied`: the others have
- * responded that they have none, rather than being absent. */
-void node_repair_keep_damaged(struct node *n, bool was_denied);
+/* For the executor. */
+/* Sets `store` and `can_rebuild` of a view that has `has_flushed`. */
+void node_repair_view(const struct node *n, struct member_view *v);
+/* Logs the damage, unless the last message had the same `what_follows`. */
+void node_repair_log_damage(struct node *n, const char *what_follows);
+void node_repair_set_aside(struct node *n);    /* MEMBER_SET_STORE_ASIDE */
+void node_repair_keep_damaged(struct node *n); /* MEMBER_PUT_STORE_BACK */
+void node_repair_finish(struct node *n);       /* MEMBER_FINISH_REPAIR */
 
 /* POST without a body, from the leader: the data of this member differ from
  * those of a majority. */
@@ -56,8 +57,11 @@ void node_repair_diverged(struct node *n);
 /* ---- repair_snapshot.c ---- */
 #define NODE_SNAPSHOT_PATH "/cofre/image"
 /* Sends requests to the other members in turn, until one has sent a snapshot.
- */
-void node_repair_request_start(struct node *n);
+ * Calls `before_request` each time, which may restart the process instead. */
+void node_repair_request_start(
+    struct node *n,
+    void (*before_request)(struct node *n,
+                           const struct member_store_requests *so_far));
 /* True: rejected `m`, an append to this member, and released it. */
 bool node_repair_rejects(struct node *n, struct raft_message *m);
 /* Whether a snapshot is being received or installed, for whatever reason.

@@ -19,7 +19,6 @@
 #include "base/text.h"
 #include "proto/proto.h"
 #include "repair.h"
-#include "repair_decide.h"
 #include "server/member/node.h"
 #include "server/membership/membership.h"
 #include "server/peers/fetch.h"
@@ -220,24 +219,6 @@ static void repair_snapshot_log_waiting(struct node *n, uint32_t connected)
     }
 }
 
-static bool repair_snapshot_has_no_source(const struct node *n,
-                                          uint32_t connected)
-{
-    const struct node_repair *m = &n->repair;
-    const struct member *self = members_find(&n->joined, n->id);
-    uint64_t now = loop_now_ms(n->loop);
-    return repair_decide_put_back(&(struct repair_waiting){
-        .peer_count = n->joined.count - (self != NULL),
-        .connected_count = connected,
-        .denial_count = m->peers_without_store,
-        .waited_ms = now - m->started_ms,
-        .alone_ms = now - m->connected_ms,
-        .is_sole_voter =
-            self && !self->is_learner && members_count_voters(&n->joined) == 1,
-        .store_differs = n->state.store_differs,
-    });
-}
-
 static void repair_snapshot_poll(void *ctx)
 {
     struct node *n = ctx;
@@ -255,18 +236,27 @@ static void repair_snapshot_poll(void *ctx)
     if (m->next_source > 0) {
         repair_snapshot_log_waiting(n, count);
     }
-    if (repair_snapshot_has_no_source(n, count)) {
-        m->peers_without_store = 0;
-        node_repair_keep_damaged(n, count > 0);
-    } else if (count && m->peers_without_support >= count) {
+    m->before_request(n, &(struct member_store_requests){
+                             .denial_count = m->peers_without_store,
+                             .waited_ms = loop_now_ms(n->loop) - m->started_ms,
+                             .alone_ms = loop_now_ms(n->loop) - m->connected_ms,
+                         });
+    if (count == 0 || n->stopping || n->restarts) {
+        return;
+    }
+    if (m->peers_without_support >= count) {
         repair_snapshot_provoke(n, list, count);
-    } else if (count) {
+    } else {
         repair_snapshot_request(n, list[m->next_source++ % count]);
     }
 }
 
-void node_repair_request_start(struct node *n)
+void node_repair_request_start(
+    struct node *n,
+    void (*before_request)(struct node *n,
+                           const struct member_store_requests *so_far))
 {
+    n->repair.before_request = before_request;
     n->repair.started_ms = n->repair.connected_ms = loop_now_ms(n->loop);
     n->repair.next_log_ms = n->repair.started_ms + LOG_INTERVAL_MS;
     n->repair.timer = timer_new(n->loop, repair_snapshot_poll, n);

@@ -106,7 +106,7 @@ static void scrub_log_checked(void *ctx)
 /* ---- the store ---- */
 
 /* mvcc_scrub_read() reports damage through kvdb_damage(), which
- * node_repair_check() polls. */
+ * node_repair_view() reads. */
 static void scrub_slice_checked(void *ctx)
 {
     struct node_scrub *s = ctx;

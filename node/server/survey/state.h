@@ -102,7 +102,6 @@ struct node_survey {
     uint64_t
         probe_refresh; /* the last one that asks for a check of the witness */
     uint64_t revisions_refresh; /* that revisions.c waits for; 0: none */
-    uint64_t store_refresh;     /* the same for node_survey_find_store() */
     struct findings_state findings;
     struct timer *timer;
     struct survey_peer *peers[MEMBERS_MAX];

@@ -276,33 +276,6 @@ const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,
     return node_survey_has(n, refresh) ? survey_make_view(n, arena) : NULL;
 }
 
-/* Members without reports may not support a request for a store. They then have
- * to be a quorum: see repair_snapshot.c. */
-int node_survey_find_store(struct node *n)
-{
-    struct node_survey *s = n->survey;
-    if (s && s->store_refresh == 0) {
-        s->store_refresh = node_survey_refresh(n);
-    }
-    if (s == NULL || !node_survey_has(n, s->store_refresh)) {
-        return ERR_AGAIN;
-    }
-    s->store_refresh = 0;
-    uint32_t voters = members_count_voters(node_known_members(n));
-    uint32_t without_report = 0;
-    for (uint32_t i = 0; i < s->peer_count; i++) {
-        const struct survey_peer *p = s->peers[i];
-        if (!survey_is_reachable(p) || !p->is_identified) {
-            continue;
-        }
-        if (p->report && p->report->unready[0] == '\0') {
-            return 0;
-        }
-        without_report += p->program != SURVEY_REPORTS;
-    }
-    return without_report >= members_quorum(voters) ? 0 : ERR_NOT_FOUND;
-}
-
 int node_survey_find_etcd(void *ctx)
 {
     struct node *n = ctx;

@@ -23,9 +23,6 @@ int node_survey_check_standbys(void *node, struct buf *ret_why);
 uint64_t node_survey_refresh(struct node *n);
 /* Whether the reports have arrived that node_survey_refresh() has asked for. */
 bool node_survey_has(struct node *n, uint64_t refresh);
-/* Asks whether a member can send an intact store. 0: one can; ERR_NOT_FOUND;
- * ERR_AGAIN: call again, because the responses have not arrived yet. */
-int node_survey_find_store(struct node *n);
 /* The view, in `arena`. `refresh` is a result of node_survey_refresh(), or 0
  * for the present reports. NULL: the new ones have not arrived yet. */
 const struct survey_view *node_survey_view(struct node *n, uint64_t refresh,

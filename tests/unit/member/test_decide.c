@@ -194,6 +194,72 @@ static void standby_that_missed_a_takeover_becomes_a_voter(void **unused)
     assert_int_equal(decide(), MEMBER_WAIT);
 }
 
+static void store_is_set_aside_only_for_a_replacement(void **unused)
+{
+    begin(3);
+    view.store = MEMBER_STORE_DAMAGED;
+    run(2)->is_connected = true;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    assert_non_null(strstr(decision.repair_obstacle, "majority"));
+    run(3)->is_connected = true;
+    assert_int_equal(decide(), MEMBER_SET_STORE_ASIDE);
+    hosts[0].report.is_unready = true;
+    hosts[1].contact = MEMBER_UNKNOWN;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    assert_true(decision.needs_reports && decision.repair_obstacle == NULL);
+    hosts[1].contact = MEMBER_OPAQUE;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    assert_non_null(strstr(decision.repair_obstacle, "no automatic repair"));
+    view.can_rebuild = true;
+    assert_int_equal(decide(), MEMBER_SET_STORE_ASIDE);
+    view.can_rebuild = false;
+    hosts[0].contact = MEMBER_OPAQUE;
+    assert_int_equal(decide(), MEMBER_SET_STORE_ASIDE);
+}
+
+static bool puts_back(struct member_store_requests so_far)
+{
+    own.lacks_store = true;
+    view.store_requests = &so_far;
+    bool result = decide() == MEMBER_PUT_STORE_BACK;
+    view.store_requests = NULL;
+    return result;
+}
+#define PUTS_BACK(...) puts_back((struct member_store_requests){__VA_ARGS__})
+
+static void member_that_stays_alone_takes_its_store_back(void **unused)
+{
+    begin(2);
+    assert_false(PUTS_BACK(.waited_ms = 90000, .alone_ms = 59999));
+    assert_true(PUTS_BACK(.alone_ms = 60000));
+    state.store_differs = true;
+    assert_false(PUTS_BACK(.alone_ms = 60000));
+    members_find(&own.members, 2)->is_learner = true;
+    assert_false(PUTS_BACK(.alone_ms = 4999));
+    assert_true(PUTS_BACK(.alone_ms = 5000));
+}
+
+static void connected_members_must_deny_a_store_twice(void **unused)
+{
+    begin(3);
+    hosts[0].is_connected = hosts[1].is_connected = true;
+    assert_false(PUTS_BACK(.denial_count = 3));
+    assert_true(PUTS_BACK(.denial_count = 4));
+    hosts[1].is_connected = false;
+    assert_false(PUTS_BACK(.denial_count = 4));
+    assert_true(PUTS_BACK(.denial_count = 4, .waited_ms = 60000));
+}
+
+static void damaged_store_is_deleted_only_after_the_comparison(void **unused)
+{
+    begin(3);
+    view.store = MEMBER_STORE_REPLACED;
+    view.has_flushed = true;
+    assert_int_equal(decide(), MEMBER_WAIT);
+    view.has_compared = true;
+    assert_int_equal(decide(), MEMBER_FINISH_REPAIR);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +271,10 @@ int main(void)
         cmocka_unit_test(pods_leave_from_the_highest_number),
         cmocka_unit_test(standbys_are_promoted_only_without_voters_elsewhere),
         cmocka_unit_test(standby_that_missed_a_takeover_becomes_a_voter),
+        cmocka_unit_test(store_is_set_aside_only_for_a_replacement),
+        cmocka_unit_test(member_that_stays_alone_takes_its_store_back),
+        cmocka_unit_test(connected_members_must_deny_a_store_twice),
+        cmocka_unit_test(damaged_store_is_deleted_only_after_the_comparison),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

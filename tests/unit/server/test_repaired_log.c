@@ -82,7 +82,7 @@ static void log_stays_unusable_after_a_rebuild(void **state)
     kvdb_drain(s.db);
     node.store.mvcc = s.mvcc;
     node.repair.has_damaged_file = file_mark(node.paths.damaged) == 0;
-    node_repair_tick(&node);
+    node_repair_finish(&node);
     assert_int_not_equal(node.repair.repaired_s, 0);
     assert_true(node.state.store_differs);
     store_close(&s);
