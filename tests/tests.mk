@@ -118,10 +118,12 @@ life: $(BUILD)/life.rel $(BUILD)/life.san
 	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
 # Searches all states of a model around member_decide(): make member-model HOSTS=n.
 HOSTS ?= 3
+MODEL_FAULTS ?= 2
+MODEL_COMMANDS ?= 2
 $(BUILD)/member_model: $(patsubst %.c,$(BUILD)/bug/%.o,$(wildcard tests/member/*.c)) $(call archives,bug,member)
 	$(call link,bug,$(NODE_LIBS))
 member-model: $(BUILD)/member_model
-	@tests/member/run.sh $(BUILD) $(HOSTS)
+	@tests/member/run.sh $(BUILD) $(HOSTS) $(MODEL_FAULTS) $(MODEL_COMMANDS)
 # Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
 $(BUILD)/witness_runs: private LDFLAGS_bug :=
 $(BUILD)/witness_runs: $(patsubst %,$(BUILD)/bug/tests/unit/raft/%.o,test_witness_runs cluster) $(call archives,bug,raft)

@@ -44,7 +44,7 @@ static void checks_force(struct world *w, uint32_t host)
             continue;
         }
         present |= BIT(i);
-        if (other->history == h->data.history &&
+        if (other->history == h->data.history && other->store != STORE_ASIDE &&
             other->branch == h->data.branch && other->length > h->data.length) {
             model_fail("recovers although a running host has newer data", host);
         }
@@ -92,6 +92,17 @@ static void checks_give_up(const struct world *w, uint32_t host,
     }
 }
 
+/* A command's reports may be a few seconds old, so a fault may have struck the
+ * source since. The remedy then has to bring the store back. */
+static void checks_set_aside(const struct world *w, uint32_t host)
+{
+    const struct host *h = &w->hosts[host];
+    bool is_removed = w->histories[h->data.history].removed & BIT(host);
+    if (!h->request && !is_removed && !model_has_source(w, host)) {
+        model_fail("gives up its store without a replacement", host);
+    }
+}
+
 void checks_action(struct world *w, uint32_t host,
                    const struct member_decision *d)
 {
@@ -101,6 +112,8 @@ void checks_action(struct world *w, uint32_t host,
             d->action == MEMBER_PLEDGE && h->data.history != h->data.branch;
     } else if (d->action == MEMBER_CLAIM) {
         w->declared_lost |= w->hosts[host].declared_lost;
+    } else if (d->action == MEMBER_SET_STORE_ASIDE) {
+        checks_set_aside(w, host);
     } else if (d->action == MEMBER_FORCE) {
         checks_force(w, host);
     } else if (d->action == MEMBER_STOP_REMOVED ||

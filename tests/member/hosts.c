@@ -38,6 +38,7 @@ static bool model_can_lead(const struct world *w, uint32_t host)
     }
     votes += has_witness && is_newest && !w->is_witness_revoked;
     return voters & BIT(host) && own->branch == own->history &&
+           own->store != STORE_ASIDE &&
            votes * 2 > (uint32_t)__builtin_popcount(voters) + has_witness;
 }
 
@@ -59,18 +60,41 @@ bool model_has_leader(const struct world *w, uint32_t host)
     return model_find_leader(w, host) < HOSTS_MAX;
 }
 
+bool model_has_source(const struct world *w, uint32_t host)
+{
+    uint8_t removed = w->histories[w->hosts[host].data.history].removed;
+    EACH_NUMBER(i) {
+        if (model_replicates(w, host, i) && !(removed & (BIT(host) | BIT(i))) &&
+            w->hosts[i].data.store == STORE_INTACT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Notes that the commands that already have a report of the host have missed
+ * its latest change. */
+static void model_outdate_reports(struct world *w, uint32_t host)
+{
+    EACH_NUMBER(i) {
+        if (w->hosts[i].seen[host].contact == MEMBER_REPORTED) {
+            w->hosts[i].missed |= BIT(host);
+        }
+    }
+}
+
 void model_catch_up(struct world *w, uint32_t host)
 {
+    if (w->hosts[host].data.store == STORE_ASIDE && model_has_source(w, host)) {
+        w->hosts[host].data.store = STORE_INTACT;
+        model_end_request(w, host);
+        model_outdate_reports(w, host);
+    }
     uint32_t leader = model_find_leader(w, host);
     if (leader < HOSTS_MAX) {
-        /* A leader that returns after it was taken for lost can outdate a
-         * report that a command already has. */
-        EACH_NUMBER(i) {
-            if (w->hosts[i].seen[host].contact == MEMBER_REPORTED &&
-                w->hosts[i].seen[host].data.length !=
-                    w->hosts[leader].data.length) {
-                w->hosts[i].missed |= BIT(host);
-            }
+        /* A leader may return after it was taken for lost. */
+        if (w->hosts[host].data.length != w->hosts[leader].data.length) {
+            model_outdate_reports(w, host);
         }
         w->hosts[host].data.branch = w->hosts[leader].data.branch;
         w->hosts[host].data.length = w->hosts[leader].data.length;
@@ -112,14 +136,21 @@ static void model_add_epochs(const struct world *w, uint8_t branch,
     lineage_begin(l, &e);
 }
 
-struct member_list {
-    struct member list[HOSTS_MAX];
-    uint64_t removed[HOSTS_MAX];
-};
+struct member model_member(uint32_t host)
+{
+    static char *urls[HOSTS_MAX] = {"http://h1:1", "http://h2:1", "http://h3:1",
+                                    "http://h4:1", "http://h5:1"};
+    return (struct member){.id = host + 1,
+                           .name = names[host],
+                           .peer_urls = &urls[host],
+                           .peer_url_count = 1,
+                           .client_urls = &urls[host],
+                           .client_url_count = 1};
+}
 
-static void model_make_report(const struct world *w, uint32_t host,
-                              const struct sighting *s, struct member_list *all,
-                              struct formation_report *r)
+void model_make_report(const struct world *w, uint32_t host,
+                       const struct sighting *s, struct member_list *all,
+                       struct formation_report *r)
 {
     const struct history_state *h = &w->histories[s->data.branch];
     /* The rest stays 0. Clearing the list of epochs would take most of the
@@ -132,6 +163,8 @@ static void model_make_report(const struct world *w, uint32_t host,
     r->has_leader = s->has_leader;
     r->was_written = r->has_log_end = s->data.exists;
     r->survivor = s->data.survivor;
+    r->lacks_store = s->data.store == STORE_ASIDE;
+    r->is_unready = s->data.store != STORE_INTACT;
     r->members = (struct members){.list = all->list, .removed = all->removed};
     r->lineage.count = 0;
     r->lineage.history = (struct history){0};
@@ -145,11 +178,9 @@ static void model_make_report(const struct world *w, uint32_t host,
         if (h->removed & BIT(i)) {
             all->removed[r->members.removed_count++] = i + 1;
         } else {
-            all->list[r->members.count++] =
-                (struct member){.id = i + 1,
-                                .name = names[i],
-                                .is_learner = is_standby,
-                                .is_standby = is_standby};
+            struct member *m = &all->list[r->members.count++];
+            *m = model_member(i);
+            m->is_learner = m->is_standby = is_standby;
         }
     }
     model_add_epochs(w, s->data.branch, &r->lineage);
@@ -159,8 +190,7 @@ static void model_make_report(const struct world *w, uint32_t host,
     r->last_term = r->lineage.epochs[r->lineage.count - 1].term;
 }
 
-static struct sighting model_sight(const struct world *w, uint32_t from,
-                                   uint32_t host)
+struct sighting model_sight(const struct world *w, uint32_t from, uint32_t host)
 {
     const struct host *h = &w->hosts[host];
     struct sighting s = {.contact = MEMBER_SILENT};
@@ -205,6 +235,8 @@ static struct member_view *model_make_view(const struct world *w, uint32_t host,
         .has_joined = true,
         .is_listed = members_find(&own.members, host + 1) != NULL,
         .leaderless_ms = own.has_leader ? 0 : LATE_MS,
+        .store = h->data.store == STORE_DAMAGED ? MEMBER_STORE_DAMAGED
+                                                : MEMBER_STORE_USUAL,
         .removal = h->removal,
         .may_propose = true,
         .request = {.kind = h->request, .is_confirmed = true},
@@ -217,6 +249,7 @@ static struct member_view *model_make_view(const struct world *w, uint32_t host,
             o->name = names[i];
             o->listed_id = members_find(&own.members, i + 1) ? i + 1 : 0;
             o->is_expected = o->has_result = o->has_log_end = true;
+            o->is_connected = o->listed_id && model_replicates(w, host, i);
             o->contact = seen[i].contact;
             o->failure_count = o->contact == MEMBER_SILENT ? 2 : 0;
             model_make_report(w, i, &seen[i], &lists[i], &o->report);
@@ -329,6 +362,12 @@ static bool model_execute(struct world *w, uint32_t host,
         model_stop(w, host);
         *h = (struct host){0};
         return false;
+    case MEMBER_SET_STORE_ASIDE:
+    case MEMBER_PUT_STORE_BACK:
+        h->data.store =
+            d->action == MEMBER_PUT_STORE_BACK ? STORE_DAMAGED : STORE_ASIDE;
+        model_stop(w, host);
+        return false;
     case MEMBER_CLAIM:
         h->claims = true;
         model_forget_reports(h);
@@ -378,6 +417,8 @@ static void model_decide(struct world *w, uint32_t host,
                          const struct sighting *seen, uint32_t claimant,
                          bool is_late)
 {
+    static const struct member_store_requests denied = {2 * HOSTS_MAX, LATE_MS,
+                                                        LATE_MS};
     static struct formation_report claim;
     static struct member_list list;
     char lost[MEMBER_TEXT_SIZE];
@@ -385,6 +426,10 @@ static void model_decide(struct world *w, uint32_t host,
         struct member_view *v = model_make_view(w, host, seen);
         struct member_decision d;
         v->request_ms = is_late ? LATE_MS : 0;
+        /* Without a source, all requests for a store are eventually denied. */
+        if (v->own->lacks_store && !model_has_source(w, host)) {
+            v->store_requests = &denied;
+        }
         if (claimant < HOSTS_MAX) {
             const struct sighting s = model_sight(w, host, claimant);
             model_make_report(w, claimant, &s, &list, &claim);

@@ -24,6 +24,8 @@ struct layout {
 };
 extern struct layout layout;
 
+enum { STORE_INTACT, STORE_DAMAGED, STORE_ASIDE };
+
 /* What a host reports. All structs of the state consist of bytes, so that they
  * have no padding, and can be hashed. */
 struct data {
@@ -32,6 +34,7 @@ struct data {
     uint8_t branch; /* the history whose entries its log ends with */
     uint8_t length; /* of the log */
     uint8_t survivor;
+    uint8_t store;
 };
 
 struct sighting {
@@ -72,7 +75,29 @@ struct world {
     uint8_t faults_left, commands_left;
 };
 
+/* visited.c */
+struct visited {
+    uint64_t *slots; /* 0: free */
+    uint64_t capacity, count;
+};
+/* Returns whether the state is new. */
+bool visited_add(struct visited *v, const void *state, size_t size);
+
 /* hosts.c: the steps of the hosts. */
+/* The memory for the lists of a report. */
+struct member_list {
+    struct member list[HOSTS_MAX];
+    uint64_t removed[HOSTS_MAX];
+};
+/* The member that runs on a host, as a voter. */
+struct member model_member(uint32_t host);
+/* What `from` learns by asking `host` now. */
+struct sighting model_sight(const struct world *w, uint32_t from,
+                            uint32_t host);
+/* *r must be zeroed, or a result of an earlier call. It borrows from *all. */
+void model_make_report(const struct world *w, uint32_t host,
+                       const struct sighting *s, struct member_list *all,
+                       struct formation_report *r);
 bool model_is_linked(const struct world *w, uint32_t a, uint32_t b);
 bool model_has_leader(const struct world *w, uint32_t host);
 void model_stop(struct world *w, uint32_t host);
@@ -85,7 +110,9 @@ void model_end_request(struct world *w, uint32_t host);
 void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late);
 /* A host without a request asks all others, and decides. */
 void model_look(struct world *w, uint32_t host);
-/* The leader sends its log to the host. */
+/* Whether a member with an intact store is linked to the host. */
+bool model_has_source(const struct world *w, uint32_t host);
+/* The leader sends its log to the host, and a source its store. */
 void model_catch_up(struct world *w, uint32_t host);
 /* Whether the host reports the other one as a separate cluster. */
 bool model_reports_conflict(struct world *w, uint32_t host, uint32_t other);
@@ -96,6 +123,9 @@ void checks_action(struct world *w, uint32_t host,
                    const struct member_decision *d);
 void checks_note_state(struct world *w); /* after each step */
 void checks_remedy(const struct world *w);
+
+/* empty.c: checks what the running hosts without data would do. */
+void empty_check_hosts(const struct world *w);
 
 /* search.c: prints the steps that have led here, and exits. */
 _Noreturn void model_fail(const char *text, uint32_t host);

@@ -1,6 +1,6 @@
 /*
- * Visits every state that two faults and two commands can reach.
- *   member_model HOSTS [BUG]
+ * Visits every state that up to two faults and two commands can reach.
+ *   member_model HOSTS FAULTS COMMANDS [BUG]
  * It searches all layouts with up to HOSTS hosts. BUG is one of base/bug.h.
  */
 #include <inttypes.h>
@@ -9,13 +9,11 @@
 #include <string.h>
 
 #include "base/bug.h"
-#include "base/mem.h"
-#include "base/rng.h"
 #include "model.h"
 
 enum {
-    FAULTS = 2,
-    COMMANDS = 2,
+    FAULTS_MAX = 2,
+    COMMANDS_MAX = HISTORIES_MAX - 2,
     DEPTH_MAX = 4096,
     /* With more hosts, a round of requests is one step, or the states would not
        fit in memory. */
@@ -24,52 +22,7 @@ enum {
 
 struct layout layout;
 
-/* ---- the visited states, by their 64-bit hashes ---- */
-
-static struct {
-    uint64_t *slots; /* 0: free */
-    uint64_t capacity, count;
-} visited;
-
-static bool visited_insert(uint64_t hash)
-{
-    uint64_t at = hash & (visited.capacity - 1);
-    while (visited.slots[at] && visited.slots[at] != hash) {
-        at = (at + 1) & (visited.capacity - 1);
-    }
-    bool is_new = visited.slots[at] == 0;
-    visited.slots[at] = hash;
-    return is_new;
-}
-
-static void visited_grow(void)
-{
-    uint64_t *old = visited.slots, old_capacity = visited.capacity;
-    visited.capacity = old_capacity ? 2 * old_capacity : 1024;
-    visited.slots = mem_zalloc(visited.capacity * sizeof *old);
-    for (uint64_t i = 0; i < old_capacity; i++) {
-        if (old[i]) {
-            visited_insert(old[i]);
-        }
-    }
-    free(old);
-}
-
-static bool visited_add(const struct world *w)
-{
-    uint64_t words[(sizeof *w + 7) / 8] = {0};
-    struct rng mixer = {0};
-    memcpy(words, w, sizeof *w);
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        mixer.state = rng_next(&mixer) ^ words[i];
-    }
-    if (visited.count * 2 >= visited.capacity) {
-        visited_grow();
-    }
-    bool is_new = visited_insert(rng_next(&mixer) | UINT64_C(1) << 63);
-    visited.count += is_new;
-    return is_new;
-}
+static struct visited visited;
 
 /* ---- steps ---- */
 
@@ -132,6 +85,13 @@ static void search_lose_disk(struct world *w, uint32_t host)
     w->hosts[host] = (struct host){0};
 }
 
+static void search_damage(struct world *w, uint32_t host)
+{
+    w->faults_left--;
+    w->hosts[host].data.store = STORE_DAMAGED;
+    memset(w->hosts[host].seen, 0, sizeof w->hosts[host].seen);
+}
+
 /* Any set of voters may crash at once, and the sites may be separated. */
 static void search_faults(const struct world *w)
 {
@@ -145,6 +105,9 @@ static void search_faults(const struct world *w)
     EACH_NUMBER(i) {
         STEP("crash", BIT(i), 0, search_crash(&next, BIT(i)));
         STEP("lose the disk", i, 0, search_lose_disk(&next, i));
+        if (w->hosts[i].data.exists) {
+            STEP("damage the store", i, 0, search_damage(&next, i));
+        }
         STEP("cut", BIT(i), all & ~BIT(i),
              search_cut(&next, BIT(i), all & ~BIT(i)));
         for (uint32_t k = 0; k < i; k++) {
@@ -217,13 +180,14 @@ static void search_host(const struct world *w, uint32_t host)
 static void search_visit(struct world *w)
 {
     checks_note_state(w);
-    if (!visited_add(w)) {
+    if (!visited_add(&visited, w, sizeof *w)) {
         return;
     }
     if (depth + 1 >= DEPTH_MAX) {
         model_fail("has a longer run than the search can follow", HOSTS_MAX);
     }
     checks_remedy(w);
+    empty_check_hosts(w);
     EACH_NUMBER(i) {
         search_host(w, i);
     }
@@ -234,7 +198,7 @@ static void search_visit(struct world *w)
 }
 
 /* At first, any of the hosts may lack the last entry. */
-static uint64_t search_layout(void)
+static uint64_t search_layout(uint32_t faults, uint32_t commands)
 {
     uint8_t all = (uint8_t)(BIT(layout.host_count) - 1);
     uint8_t voters = (uint8_t)(BIT(layout.voter_count) - 1);
@@ -244,8 +208,8 @@ static uint64_t search_layout(void)
         struct world w = {
             .histories = {{.voters = voters, .standbys = all & ~voters}},
             .history_count = 1,
-            .faults_left = FAULTS,
-            .commands_left = COMMANDS,
+            .faults_left = (uint8_t)faults,
+            .commands_left = (uint8_t)commands,
         };
         /* A standby receives entries only from a voter that has them. */
         if ((behind & voters) == voters) {
@@ -265,11 +229,14 @@ static uint64_t search_layout(void)
 
 int main(int argc, char **argv)
 {
-    uint32_t hosts_max = argc > 1 ? (uint32_t)atoi(argv[1]) : 0;
+    uint32_t hosts_max = argc > 3 ? (uint32_t)atoi(argv[1]) : 0;
+    uint32_t faults = argc > 3 ? (uint32_t)atoi(argv[2]) : 0;
+    uint32_t commands = argc > 3 ? (uint32_t)atoi(argv[3]) : 0;
     uint64_t total = 0;
-    if (hosts_max < 1 || hosts_max > HOSTS_MAX || argc > 3 ||
-        (argc == 3 && !bug_set(argv[2]))) {
-        fputs("usage: member_model HOSTS [BUG]\n", stderr);
+    if (hosts_max < 1 || hosts_max > HOSTS_MAX || faults > FAULTS_MAX ||
+        commands > COMMANDS_MAX || argc > 5 ||
+        (argc == 5 && !bug_set(argv[4]))) {
+        fputs("usage: member_model HOSTS FAULTS COMMANDS [BUG]\n", stderr);
         return 2;
     }
     for (uint32_t hosts = 1; hosts <= hosts_max; hosts++) {
@@ -277,7 +244,7 @@ int main(int argc, char **argv)
             for (uint32_t witness = 0; witness <= (voters % 2 == 0);
                  witness++) {
                 layout = (struct layout){hosts, voters, witness};
-                uint64_t count = search_layout();
+                uint64_t count = search_layout(faults, commands);
                 printf("%" PRIu32 " voters, %" PRIu32 " standbys%s: %" PRIu64
                        " states\n",
                        voters, hosts - voters, witness ? ", a witness" : "",
