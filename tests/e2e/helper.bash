@@ -90,8 +90,8 @@ background() { # NAME COMMAND...
 }
 
 # A new cluster gets the ID of its history a moment after it begins to serve.
-await_history_id() {
-    wait_for 30 has_lines 1 '"history":"[1-9a-f]' curl -s -m 5 "$(peer_url 1)/cofre/host"
+await_history_id() { # [MEMBER]
+    wait_for 30 has_lines 1 '"history":"[1-9a-f]' curl -s -m 5 "$(peer_url "${1:-1}")/cofre/host"
 }
 
 # The syncs of members that start later are delayed by the milliseconds in $DIR/NUMBER.delay.

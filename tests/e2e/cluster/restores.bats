@@ -21,6 +21,7 @@ restore_with() { # PROGRAM MEMBER [FLAG...]
     local i
     cluster_init 3
     cluster_start
+    for i in 1 3; do await_history_id "$i"; done
     ctl_on 1 snapshot save "$DIR/backup.db"
     ctl put owner old
     wait_for 30 has_value 3 owner old
