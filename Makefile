@@ -114,7 +114,7 @@ USES_config := net logfile
 LIBRARY_MODULES := $(IN_base) $(IN_wire) $(IN_storage) $(IN_consensus) $(filter-out $(SHARED_MODULES),$(IN_state))
 USES_server := $(LIBRARY_MODULES) $(IN_api) config
 # Subdirectories of the server module that are not modules themselves, bottom first. Each may use those before it.
-PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair neighbours survey lifecycle start
+PARTS_server := process member history listeners peers metrics leadership membership store aside snapshots repair neighbours survey start lifecycle
 
 # A feature reaches api and server only through features/feature.h.
 IN_features := $(ALL_FEATURES)

@@ -151,19 +151,23 @@ lint_symbols() {
         END { exit bad }' "$work/symbols" "$work/symbols"
 }
 
-# Only the executors change a member's phase or history, or move its data: lifecycle/execute.c
-# while it runs, and start/ before. The other files listed here implement these functions.
+# Only the executor, server/lifecycle/execute*.c, changes a member's phase or history, or moves its
+# data. member/state*.c and aside/aside.c implement these functions. restore.sh is the action that
+# the executor runs for a backup, and only fills an empty directory.
 lint_executors() {
-    calls='node_state_enter|lifecycle_enter|lifecycle_begin_history|replacement_note_added|boot_set_aside'
-    calls="$calls|node_aside_(record|record_store|move|keep_log|keep_replaced|delete_log)"
-    calls="$calls|node_repair_(set_aside|keep_damaged|finish|choose)"
-    if grep -E '^node/(server|features)/.*\.c$' "$work/sources" |
-        grep -vE '^node/server/(lifecycle/execute\.c|start/|aside/aside\.c|member/state(_markers)?\.c|repair/replace_file\.c)' |
-        xargs grep -HnE "\b($calls)\(|state(\.|->)(phase|survivor|recovers) = " |
-        grep -vE '^[^:]*:[0-9]+:(void|/\*) ' >"$work/out"; then
-        sed 's/$/   only an executor may do this/' "$work/out"
-        return 1
-    fi
+    calls='rename|renameat2?|node_state_enter|lifecycle_enter|lifecycle_begin_history'
+    calls="$calls|node_aside_(record|record_store|move|directory|take|keep_replaced|delete_log|start|tick)"
+    {
+        grep -E '^node/(server|api|features/[a-z]+/feature)' "$work/sources" | grep '\.c$' |
+            grep -vE '^node/server/(lifecycle/execute[a-z_]*|aside/aside|member/state(_markers)?)\.c' |
+            xargs grep -HnE "\b($calls)\(|n->state(\.(phase|survivor|recovers))? [|&]?= "
+        grep -E '^(deploy/(init|systemd)|helm)/' "$work/files" | grep -vx deploy/init/restore.sh |
+            xargs grep -HnE '\b(mv|rm|cp|ln) [^#|;]*/member\b|"phase":'
+        grep '^client/cli/commands/host/' "$work/sources" |
+            xargs grep -HnE '\b(rename|lifecycle_encode)\(|SIGTERM|SIGKILL'
+    } >"$work/out"
+    sed 's/$/   only the executor may do this/' "$work/out"
+    [ ! -s "$work/out" ]
 }
 
 # Pure modules do no I/O and read no clock, so they may not include the system headers for this.

@@ -37,7 +37,7 @@ replica_look() {
     # Only a new container takes over another node's data. When a removed node restarts, the other
     # node may just be stopped temporarily.
     if [ "$(cat "$data/container" 2>/dev/null)" != "$(hostname)" ]; then
-        replica_is_member "$data" || replica_inherit
+        replica_inherit
         hostname >"$data/container"
     fi
     echo "$ETCD_NAME=${ETCD_INITIAL_ADVERTISE_PEER_URLS%%,*}" >"$data/url.new"
@@ -75,24 +75,14 @@ replica_await_cluster() {
     trap - TERM INT
 }
 
-# Succeeds if the directory holds the data of a replica that has neither left nor been removed.
-replica_is_member() { # DIRECTORY
-    [ -e "$1/member/store.mdb" ] && [ ! -e "$1/left" ] && [ ! -e "$1/member/removed" ] &&
-        ! grep -qs '"phase":"removed"' "$1/member/state"
-}
-
-# Takes over the data of a member whose container has been removed, because Compose gives the
-# replacement a new number.
+# Offers the node the data of each replica whose container has been removed, because Compose gives
+# the replacement a new number.
 replica_inherit() {
     for sibling in "$volume/$COFRE_SERVICE"-*; do
-        [ "$sibling" != "$data" ] || continue
-        replica_is_member "$sibling" || continue
-        gone=$(sed 's,.*://,,; s,:.*,,' "$sibling/url")
-        if container_is_gone "$gone"; then
-            # The number may have belonged to a replica that has left.
-            [ ! -e "$data/member" ] || mv "$data/member" "$data/member.removed-$(date +%s)"
-            mv "$sibling/member" "$data/member" || continue
-            rm -f "$data/left" "$data/leaving"
+        # The lookup can take seconds.
+        cofre --inherit "$data" "$sibling" --dry-run || continue
+        if container_is_gone "$(sed 's,.*://,,; s,:.*,,' "$sibling/url")" &&
+            cofre --inherit "$data" "$sibling"; then
             say "taking over the data of ${sibling##*/}, whose container no longer exists"
             return
         fi

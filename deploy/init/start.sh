@@ -111,12 +111,6 @@ fi
 # The data directory is passed as a flag, because cofre-leave finds it in the command line.
 unset ETCD_DATA_DIR
 export ETCD_INITIAL_CLUSTER_STATE=auto
-if [ -e "$data/recover" ]; then
-    # cofre-recover has created this file: the node continues as a single-member cluster.
-    rm "$data/recover"
-    unset ETCD_FORCE_NEW_CLUSTER
-    exec cofre --data-dir="$data" --force-new-cluster "$@"
-fi
 # The node runs this script when no host has data and all of them are waiting for the restore.
 export COFRE_RESTORE_PROGRAM="$library/restore.sh"
 [ ! -e "$data/restoring" ] || exec "$COFRE_RESTORE_PROGRAM" --data-dir="$data" "$@"

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
@@ -61,4 +62,12 @@ bool container_has_left(const char *data_dir)
     return container_is_named_in(data_dir, CONTAINER_LEFT) ||
            (container_is_named_in(data_dir, CONTAINER_LEAVING) &&
             container_is_removed(data_dir));
+}
+
+bool container_has_any_left(const char *data_dir)
+{
+    char *path = mem_printf("%s/" CONTAINER_LEFT, data_dir);
+    bool has_left = access(path, F_OK) == 0;
+    free(path);
+    return has_left;
 }

@@ -17,11 +17,10 @@
 
 #define CONTAINER_LEFT "left"
 #define CONTAINER_LEAVING "leaving"
-/* cofre-recover creates this file, and the next cofre-start deletes it. */
-#define CONTAINER_RECOVER "recover"
 
 /* Appends an id of this container; nothing on a host. */
 void container_id(struct buf *out);
 bool container_has_left(const char *data_dir);
+bool container_has_any_left(const char *data_dir); /* also in another one */
 
 #endif

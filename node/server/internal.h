@@ -16,6 +16,9 @@ void node_features_close(struct node *n); /* in the reverse order */
 /* ---- <module>_callbacks.c: the functions through which a module reaches the
  * rest of the member ---- */
 /* replica_callbacks.c */
+/* Call it when the entries known to be committed are applied. A single voter
+ * campaigns immediately; a member that was removed stops. */
+void node_start_role(struct node *n);
 void node_replica_callbacks(struct node *n,
                             struct replica_callbacks *ret_callbacks);
 /* peer_callbacks.c */

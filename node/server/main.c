@@ -7,6 +7,7 @@
 #include "features/feature.h"
 #include "net/net.h"
 #include "server.h"
+#include "server/lifecycle/executor.h"
 #include "server/process/restart.h"
 
 int main(int argc, char **argv)
@@ -22,6 +23,10 @@ int main(int argc, char **argv)
      * checks. Unlike SIG_IGN, this flag does not outlast exec. */
     sigaction(SIGCHLD, &(struct sigaction){.sa_flags = SA_NOCLDWAIT}, NULL);
     net_files_raise();
+    /* For cofre-start: --inherit DATA-DIR OTHER-DATA-DIR [--dry-run] */
+    if (argc >= 4 && strcmp(argv[1], "--inherit") == 0) {
+        return node_inherit(argv[2], argv[3], argc > 4) != 0;
+    }
     if (server_run_command(argc, argv, &status)) {
         return status;
     }

@@ -78,7 +78,7 @@ static void replica_callbacks_apply_normal(struct node *n,
                   LOG_UINT("index", e->index), LOG_UINT("term", e->term));
     } else if (err) {
         if (err == ERR_CORRUPT) {
-            node_repair_restart(n, "a log entry cannot be applied to it");
+            node_note_fatal_damage(n, "a log entry cannot be applied to it");
         }
         log_fatal(
             "cannot apply a log entry to the store; continuing would make this "
@@ -275,4 +275,16 @@ void node_replica_callbacks(struct node *n,
         .request_id = replica_callbacks_request_id,
         .ctx = n,
     };
+}
+
+void node_start_role(struct node *n)
+{
+    struct raft_conf_state conf;
+    node_conf_of_members(n, &conf);
+    if (members_is_removed(&n->members, n->id)) {
+        node_removed_soon(n);
+    }
+    if (conf.voter_count == 1 && conf.voters[0] == n->id) {
+        raft_campaign(replica_raft(n->replica));
+    }
 }

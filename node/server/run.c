@@ -6,7 +6,6 @@
 #include "internal.h"
 #include "logfile/logfile.h"
 #include "server.h"
-#include "server/aside/aside.h"
 #include "server/history/history.h"
 #include "server/leadership/health.h"
 #include "server/leadership/stop.h"
@@ -122,8 +121,7 @@ static void run_on_upkeep_timer(void *ctx)
         return; /* a snapshot is being installed */
     }
     node_trim_memory(n);
-    node_aside_tick(n);
-    node_repair_tick(n);
+    node_lifecycle_upkeep(n);
 }
 
 static void on_wal(void *ctx)
@@ -184,7 +182,6 @@ static int run_serve(struct node *n)
     if (err) {
         return err;
     }
-    node_aside_start(n);
     node_lifecycle_start(n);
     node_look_ahead_new(n);
     if (has_store) {
@@ -201,7 +198,7 @@ static int run_serve(struct node *n)
         node_corruption_start(n);
     }
     if (has_store) {
-        node_repair_tick(n);
+        node_lifecycle_upkeep(n);
         node_scrub_start(n);
         node_neighbours_start(n);
         node_root_password_start(n);
@@ -304,7 +301,6 @@ static void run_close(struct node *n)
     node_corruption_stop(n);
     node_neighbours_stop(n);
     node_lifecycle_stop(n);
-    node_aside_stop(n);
     node_versions_stop(n);
     /* This fails all proposals and reads, whose owners must still exist. */
     if (n->replica) {

@@ -12,12 +12,11 @@
 #include "life.h"
 #include "server/aside/aside.h"
 #include "server/history/history.h"
-#include "server/start/boot.h"
 
 enum { REPORT_MS = 3 * NODE_UPKEEP_INTERVAL_MS, FILE_BYTES_MAX = 64 << 20 };
 
-REPLACES(boot_set_aside);
-int __wrap_boot_set_aside(struct node *n, const char *why)
+REPLACES(node_aside_directory);
+int __wrap_node_aside_directory(struct node *n, const char *why)
 {
     for (uint32_t i = 0; i < world.write_count; i++) {
         const struct write *w = &world.writes[i];
@@ -29,7 +28,7 @@ int __wrap_boot_set_aside(struct node *n, const char *why)
                       n->config->name, i + 1);
         }
     }
-    return __real_boot_set_aside(n, why);
+    return __real_node_aside_directory(n, why);
 }
 
 /* The directory that is kept has the earlier writes: see aside_check(). */

@@ -182,7 +182,6 @@ struct process {
     uint64_t installed_ms; /* when it last installed a snapshot */
     struct kvdb *db;
     struct kvdb_damage damage;  /* `what` is empty if there is none */
-    bool has_store_source;      /* see node_fault_handle() */
     struct renaming *renamings; /* not synced yet, newest first */
     char *created; /* the last file that this process has put on the share */
     uint32_t share;

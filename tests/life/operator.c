@@ -60,11 +60,14 @@ bool operator_request(struct host *h, enum member_request_kind kind)
     const char *response = mem_printf("%s/" MEMBER_RESPONSE_FILE, h->dir);
     struct process *p = h->process;
     struct buf text = BUF_INIT(64 << 10);
-    if (host_node(h) == NULL || p->request_waker == NULL) {
+    if (p == NULL || p->request_waker == NULL ||
+        (host_node(h) == NULL && kind != MEMBER_JOIN)) {
         return false;
     }
     life_trace("the operator runs %s on %s",
-               kind == MEMBER_RECOVER ? "cofre-recover" : "cofre-leave",
+               kind == MEMBER_LEAVE  ? "cofre-leave"
+               : kind == MEMBER_JOIN ? "cofre-recover --join"
+                                     : "cofre-recover",
                h->name);
     member_request_encode(&rq, &text);
     file_put(request, buf_slice(&text));
@@ -320,12 +323,23 @@ static void operator_remove_gone(struct host *through)
     }
 }
 
-/* With a leader the other hosts give their data up. Without one the host with
- * the longest log recovers, or a new cluster is installed. */
-static void operator_act(void)
+/* A node that exits at its start takes no request. */
+static void operator_join(struct host *h)
+{
+    if (operator_request(h, MEMBER_JOIN)) {
+        aside_forget(h);
+    } else {
+        operator_wipe(h, 2 * RESTART_MS);
+    }
+}
+
+/* With a leader the other hosts give their data up, at first by the documented
+ * command. Without one the host with the longest log recovers, or a new cluster
+ * is installed. */
+static void operator_act(bool is_first)
 {
     struct host *kept = operator_find_leader();
-    bool has_leader = kept;
+    bool has_leader = kept, joins[HOSTS_MAX] = {0};
     for (uint32_t i = 0; !has_leader && i < world.host_count; i++) {
         struct host *h = &world.hosts[i];
         const struct node *n = host_node(h);
@@ -338,8 +352,10 @@ static void operator_act(void)
     }
     for (uint32_t i = 0; i < world.host_count; i++) {
         struct host *h = &world.hosts[i];
-        if (h != kept &&
-            !(has_leader && operator_follows(h, host_node(kept)))) {
+        bool is_apart =
+            h != kept && !(has_leader && operator_follows(h, host_node(kept)));
+        joins[i] = is_apart && has_leader && is_first;
+        if (is_apart && !joins[i]) {
             operator_wipe(h, 2 * RESTART_MS);
         }
     }
@@ -349,6 +365,11 @@ static void operator_act(void)
     if (kept && !(has_leader && operator_follows(kept, host_node(kept)))) {
         operator_force(kept); /* also a leader with another host's volume */
         life_after(RESTART_MS, NULL, operator_restart, kept);
+    }
+    for (uint32_t i = 0; i < world.host_count; i++) {
+        if (joins[i]) {
+            operator_join(&world.hosts[i]);
+        }
     }
 }
 
@@ -396,6 +417,6 @@ void operator_repair(void)
             life_fail("the hosts have not become one cluster %s",
                       actions ? "by commands" : "without a command");
         }
-        operator_act();
+        operator_act(actions == 0);
     }
 }

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "life.h"
 #include "server/internal.h"
+#include "server/lifecycle/internal.h"
 #include "server/member/resources.h"
 #include "server/process/restart.h"
 #include "server/repair/repair.h"
@@ -302,27 +303,10 @@ bool __wrap_node_has_threads(struct node *n)
     return true;
 }
 
-/* repair_fault.c has the state of its signal handler in static variables. */
-REPLACES(node_fault_handle);
-void __wrap_node_fault_handle(const struct node *n, bool has_source)
+/* A signal handler would outlast its host. */
+REPLACES(execute_catch_faults);
+void __wrap_execute_catch_faults(const struct node *n)
 {
-    world.running->has_store_source = has_source;
-}
-
-REPLACES(node_fault_has_source);
-bool __wrap_node_fault_has_source(void)
-{
-    return world.running->has_store_source;
-}
-
-REPLACES(node_fault_set_aside);
-int __wrap_node_fault_set_aside(void)
-{
-    const char *dir = world.running->host->dir;
-    return rename(mem_printf("%s/member/store.mdb", dir),
-                  mem_printf("%s/member/store.damaged.mdb", dir)) == 0
-               ? 0
-               : errno;
 }
 
 /* kvdb has one record of damage for the whole process. */

@@ -1,6 +1,6 @@
 /*
  * The bootstrap_members of a run begin without data and start through
- * formation_decide(), as in server/start/form.c: they arrive late, crash
+ * formation_decide(), as a starting node does: they arrive late, crash
  * between two rounds, and do not reach each other while the network is cut. A
  * member that has started may therefore run, write and change the cluster for a
  * while before the last one starts. tests/unit/formation/test_runs.c has what a

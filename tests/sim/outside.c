@@ -319,7 +319,7 @@ const char *config_text(const struct config *c, const char *flag)
     return sim_world()->has_witness ? "/witness" : "";
 }
 
-void node_repair_restart(struct node *n, const char *what)
+void node_note_fatal_damage(struct node *n, const char *what)
 {
 }
 

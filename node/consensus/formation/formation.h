@@ -4,8 +4,8 @@
  * it has lost; and which of two clusters that were formed separately joins the
  * other. docs/reference/discovery.md lists all decisions.
  *
- * Pure: server/start/form.c collects the reports of the other hosts, and
- * executes the decisions.
+ * Pure: member_decide() calls it with the reports of the other hosts, and
+ * server/lifecycle/execute_form.c executes the decisions.
  *
  * A new cluster is formed only when all expected hosts report that they have no
  * data. The host whose name sorts first then chooses the bootstrap members

@@ -1,8 +1,7 @@
 /*
- * The life of a data directory, and the next step of a process that starts on
- * it. Pure: server/start/start.c executes the steps, server/member/state.c
- * keeps the state in one file that is replaced atomically.
- * node/server/README.md has the diagram of the phases.
+ * The state of a data directory. Pure: member_decide() chooses the changes, and
+ * server/member/state.c keeps the state in one file that is replaced
+ * atomically. node/server/README.md has the diagram of the phases.
  *
  * Each step that cannot be repeated is preceded by a change of the phase, so
  * that a start after a crash continues where the previous one has ended.
@@ -96,49 +95,5 @@ const char *lifecycle_phase_name(enum lifecycle_phase phase);
  * state; ERR_UNSUPPORTED: a later version has written it. */
 void lifecycle_encode(const struct lifecycle *s, struct buf *out);
 int lifecycle_decode(struct slice json, struct lifecycle *ret);
-
-enum lifecycle_log {
-    LIFECYCLE_LOG_ABSENT,
-    LIFECYCLE_LOG_UNREAD,
-    LIFECYCLE_LOG_OPEN,
-    LIFECYCLE_LOG_DAMAGED,
-    LIFECYCLE_LOG_SHORT, /* it is open, and ends before the store */
-};
-
-/* The flags of this start, and what its steps have found so far. */
-struct lifecycle_facts {
-    bool is_automatic; /* --initial-cluster-state=auto */
-    bool forces;       /* --force-new-cluster; cleared by LIFECYCLE_FORCE */
-    bool has_store_file;
-    enum lifecycle_log log;
-    uint64_t log_member_id; /* of an open log */
-    bool is_log_empty;
-    bool is_bootstrap_member; /* result of LIFECYCLE_FORM */
-    /* There is no other member, or none of them supports replacements. */
-    bool is_irreplaceable;
-    bool is_store_open;
-    bool was_written; /* the open store or log has keys, users or roles */
-};
-
-enum lifecycle_step {
-    LIFECYCLE_SET_ASIDE,  /* rename the member's directory, and begin again */
-    LIFECYCLE_FORM,       /* formation_decide(), until it bootstraps or joins */
-    LIFECYCLE_CREATE_LOG, /* as --initial-cluster and its state say */
-    LIFECYCLE_OPEN_LOG,
-    LIFECYCLE_MARK_OUTDATED, /* enter that phase, and restart the process */
-    LIFECYCLE_REPLACE,       /* have the cluster replace this member */
-    LIFECYCLE_BEGIN_LOG, /* move old files aside, and create the added member's
-                            log */
-    LIFECYCLE_OPEN_STORE,
-    LIFECYCLE_RESUME, /* leave a phase whose cause no longer holds */
-    LIFECYCLE_FORCE,  /* continue alone, as a new history */
-    LIFECYCLE_SERVE,
-    LIFECYCLE_REFUSE_LEFT_BEHIND,
-    LIFECYCLE_REFUSE_SALVAGED,
-    LIFECYCLE_REFUSE_LOG, /* it is damaged, short or outdated */
-};
-
-enum lifecycle_step lifecycle_decide(const struct lifecycle *s,
-                                     const struct lifecycle_facts *f);
 
 #endif

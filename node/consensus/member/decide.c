@@ -258,6 +258,7 @@ static bool member_decide_request(const struct member_view *v,
     d->needs_reports |= v->request.kind != MEMBER_NO_REQUEST;
     return v->request.kind == MEMBER_RECOVER ? member_decide_recovery(v, d)
            : v->request.kind == MEMBER_LEAVE ? member_decide_leave(v, d)
+           : v->request.kind == MEMBER_JOIN  ? member_decide_abandon(v, d)
                                              : false;
 }
 
@@ -267,6 +268,17 @@ static void member_check_evidence(const struct member_view *v,
 {
     assert(d->host == NULL || d->host->contact == MEMBER_REPORTED);
     switch (d->action) {
+    case MEMBER_SET_ASIDE:
+        assert(v->state->phase == LIFECYCLE_ABANDONED ||
+               v->state->phase == LIFECYCLE_REMOVED ||
+               (v->start->store == MEMBER_FILE_OPEN && !v->start->was_written));
+        break;
+    case MEMBER_DROP_LOG:
+        assert(v->start->is_log_empty && !v->start->has_store_file);
+        break;
+    case MEMBER_ABANDON:
+        assert(v->request.kind == MEMBER_JOIN && v->request.is_confirmed);
+        break;
     case MEMBER_STOP_LEFT_BEHIND:
         assert(d->host || v->told != MEMBER_TOLD_NOTHING);
         break;
@@ -287,7 +299,8 @@ static void member_check_evidence(const struct member_view *v,
         assert(v->store == MEMBER_STORE_DAMAGED);
         break;
     case MEMBER_PUT_STORE_BACK:
-        assert(v->own->lacks_store);
+        assert(v->start ? v->start->store == MEMBER_FILE_MISSING
+                        : v->own->lacks_store);
         break;
     case MEMBER_FINISH_REPAIR:
         assert(v->has_flushed && v->has_compared);
@@ -310,12 +323,15 @@ void member_decide(const struct member_view *v, struct member_decision *ret)
         member_decide_site,   member_decide_store,
     };
     *ret = (struct member_decision){.text = BUF_INIT(TEXT_BYTES_MAX)};
-    if (v->state->phase == LIFECYCLE_REMOVED || v->state->recovers) {
-        return;
-    }
-    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
-        if (rules[i](v, ret)) {
-            break;
+    enum lifecycle_phase phase = v->state->phase;
+    if (v->start) {
+        member_decide_start(v, ret);
+    } else if (phase != LIFECYCLE_REMOVED && phase != LIFECYCLE_ABANDONED &&
+               !v->state->recovers) {
+        for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+            if (rules[i](v, ret)) {
+                break;
+            }
         }
     }
     member_check_evidence(v, ret);

@@ -30,6 +30,14 @@ bool member_is_down(const struct member_host *h);
 bool member_choose(struct member_decision *d, enum member_action action,
                    uint64_t id, const struct member_host *evidence);
 
+/* start.c */
+void member_decide_start(const struct member_view *v,
+                         struct member_decision *d);
+
+/* abandon.c */
+bool member_decide_abandon(const struct member_view *v,
+                           struct member_decision *d);
+
 /* recover.c */
 bool member_decide_pledge(const struct member_view *v,
                           struct member_decision *d);

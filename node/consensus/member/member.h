@@ -1,10 +1,10 @@
 /*
- * Decides what a running member does about its membership and its data, and
- * whether it grants an operator's request. README.md lists all decisions.
+ * Decides what a node does about its membership and its data, from the start of
+ * its process, and whether it grants an operator's request. README.md lists all
+ * decisions.
  *
- * Pure: server/neighbours/observe.c collects the reports, and
- * server/lifecycle/execute.c builds the view and executes the decision. It then
- * decides again, until the action is MEMBER_WAIT.
+ * Pure: server/lifecycle/ builds the view and executes the decision. It then
+ * decides again.
  */
 #ifndef MEMBER_MEMBER_H
 #define MEMBER_MEMBER_H
@@ -36,14 +36,19 @@ struct member_host {
     bool has_log_end;
 };
 
-enum member_request_kind { MEMBER_NO_REQUEST, MEMBER_RECOVER, MEMBER_LEAVE };
+enum member_request_kind {
+    MEMBER_NO_REQUEST,
+    MEMBER_RECOVER,
+    MEMBER_LEAVE,
+    MEMBER_JOIN,
+};
 enum { MEMBER_TEXT_SIZE = 17 * MEMBERS_MAX + 1 }; /* fits all IDs */
 
 /* A command of the operator on this host. */
 struct member_request {
     enum member_request_kind kind;
     uint64_t id;       /* the response repeats it */
-    bool is_confirmed; /* RECOVER: without this, it only gets the verdict */
+    bool is_confirmed; /* without this, RECOVER and JOIN only get the verdict */
     /* RECOVER: the members that have begun a recovery, and that the operator
      * declares lost, as names or IDs separated by commas. */
     char lost[MEMBER_TEXT_SIZE];
@@ -99,8 +104,57 @@ struct member_store_requests {
     uint64_t alone_ms; /* since a peer was last connected */
 };
 
+enum member_log {
+    MEMBER_LOG_ABSENT,
+    MEMBER_LOG_UNREAD,
+    MEMBER_LOG_OPEN,
+    MEMBER_LOG_DAMAGED,
+    MEMBER_LOG_SHORT, /* it is open, and ends before the store */
+    /* It is empty, and is of a first start with another list of hosts. */
+    MEMBER_LOG_UNFINISHED,
+};
+
+enum member_store_file {
+    MEMBER_FILE_UNCHECKED,
+    MEMBER_FILE_MISSING, /* although the log has entries */
+    MEMBER_FILE_READY,   /* it can be opened or created */
+    MEMBER_FILE_OPEN,
+};
+
+/* The flags of a start, and what its actions have found so far. */
+struct member_start {
+    bool is_automatic; /* --initial-cluster-state=auto */
+    bool forces; /* --force-new-cluster; cleared by MEMBER_BEGIN_HISTORY */
+    bool has_store_file;
+    enum member_log log;
+    uint64_t log_member_id; /* of an open log */
+    bool is_log_empty;
+    enum member_store_file store;
+    bool can_rebuild, has_peers; /* the sources of a missing store */
+    /* There is no other member, or none of them supports replacements. */
+    bool is_irreplaceable;
+    bool was_written; /* the open store or log has keys, users or roles */
+
+    /* Without data: the host, which each decision advances by one round, and
+     * the reports of that round; NULL: the hosts have not been asked. */
+    struct formation *formation;
+    const struct formation_report *reports;
+    uint64_t now_ms;
+    bool is_bootstrap_member; /* result of MEMBER_FORM */
+
+    /* cofre --inherit: the directory of a replica whose container is gone. */
+    const struct member_directory {
+        enum lifecycle_phase phase;
+        bool has_store_file, has_left, is_locked;
+    } * orphan;
+    bool has_left; /* this node, by cofre-leave; set only with `orphan` */
+};
+
 struct member_view {
     const struct lifecycle *state;
+    /* NULL: the member is running. Otherwise only `state` and `request` are
+     * set. */
+    const struct member_start *start;
     /* Its `survivor` is this member while it asks the others to agree. */
     const struct formation_report *own;
     const struct member_host *hosts;
@@ -138,15 +192,37 @@ struct member_view {
 
 enum member_action {
     MEMBER_WAIT,
-    /* These give up the member's data. */
+    /* The steps of a start. */
+    MEMBER_SET_ASIDE,  /* rename the member's directory, and begin again */
+    MEMBER_INHERIT,    /* the same, and take the orphan's in its place */
+    MEMBER_ASK_HOSTS,  /* set `formation` and `reports` */
+    MEMBER_FORM,       /* do what the decision's `formation` says */
+    MEMBER_CREATE_LOG, /* as --initial-cluster and its state say */
+    MEMBER_OPEN_LOG,
+    MEMBER_DROP_LOG,      /* delete the empty log, and restart */
+    MEMBER_MARK_OUTDATED, /* enter that phase, and restart */
+    MEMBER_REPLACE,       /* have the cluster replace this member */
+    MEMBER_BEGIN_LOG,     /* of the added member, beside its old files */
+    MEMBER_CHECK_STORE,
+    MEMBER_REBUILD_STORE, /* from the log */
+    MEMBER_REQUEST_STORE, /* run without one, until a peer has sent its own */
+    MEMBER_OPEN_STORE,
+    MEMBER_RESUME,        /* leave a phase whose cause no longer holds */
+    MEMBER_BEGIN_HISTORY, /* continue as the only voter */
+    MEMBER_SERVE,
+    MEMBER_FAIL_LEFT_BEHIND,
+    MEMBER_FAIL_SALVAGED,
+    MEMBER_FAIL_LOG, /* it is damaged, short, outdated or unfinished */
+    /* These give up the data of a running member. */
     MEMBER_STOP_REMOVED,
     MEMBER_STOP_LEFT_BEHIND,
     MEMBER_REPLACE_SELF, /* restart, and have the cluster replace it */
     MEMBER_SUPERSEDE,    /* restart with an empty log, as the same member */
     MEMBER_YIELD,        /* restart, and join the cluster of `host` */
+    MEMBER_ABANDON,      /* stop; the next start has no data. Also at a start */
     /* Repairs. */
     MEMBER_SET_STORE_ASIDE, /* restart without the store */
-    MEMBER_PUT_STORE_BACK,  /* restart with the damaged store */
+    MEMBER_PUT_STORE_BACK,  /* continue with the damaged store */
     MEMBER_FINISH_REPAIR,   /* delete the damaged store */
     /* Recoveries. */
     MEMBER_CLAIM,  /* ask the others to agree */
@@ -160,7 +236,8 @@ enum member_action {
     MEMBER_FINISH_JOIN, /* delete the former log, and enter LIFECYCLE_NORMAL */
     MEMBER_TRANSFER,    /* make `id` the leader */
     MEMBER_REMOVE,      /* propose the removal of the member `id` */
-    /* These end the request, with `text`. MEMBER_FORCE also grants it. */
+    /* These end the request, with `text`. MEMBER_FORCE and MEMBER_ABANDON also
+       grant it. */
     MEMBER_GRANT,
     MEMBER_REFUSE,
 };
@@ -177,6 +254,7 @@ struct member_decision {
      * known. */
     const char *repair_obstacle;
     struct buf text; /* for the operator; the caller releases it */
+    struct formation_decision formation; /* the executor releases its `why` */
 };
 
 void member_decide(const struct member_view *v, struct member_decision *ret);

@@ -8,13 +8,18 @@
 #include "base/text.h"
 #include "member.h"
 
+static const char *const commands[] = {[MEMBER_NO_REQUEST] = "",
+                                       [MEMBER_RECOVER] = "recover",
+                                       [MEMBER_LEAVE] = "leave",
+                                       [MEMBER_JOIN] = "join"};
+
 void member_request_encode(const struct member_request *r, struct buf *out)
 {
     buf_printf(out,
                "{\"command\":\"%s\",\"id\":\"%" PRIx64
                "\",\"yes\":%s,\"replicas\":%" PRId64 ",\"lost\":",
-               r->kind == MEMBER_RECOVER ? "recover" : "leave", r->id,
-               r->is_confirmed ? "true" : "false", r->replicas);
+               commands[r->kind], r->id, r->is_confirmed ? "true" : "false",
+               r->replicas);
     text_json_string(out, slice_str(r->lost));
     buf_append_str(out, ",\"serving\":");
     text_json_string(out, slice_str(r->serving));
@@ -46,9 +51,9 @@ int member_request_decode(struct slice json, struct member_request *ret)
         request_read_name(root, "lost", r.lost) &&
         request_read_name(root, "serving", r.serving) &&
         request_read_name(root, "statefulset", r.set)) {
-        r.kind = strcmp(command, "recover") == 0 ? MEMBER_RECOVER
-                 : strcmp(command, "leave") == 0 ? MEMBER_LEAVE
-                                                 : MEMBER_NO_REQUEST;
+        for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+            r.kind = strcmp(command, commands[i]) == 0 ? i : r.kind;
+        }
     }
     json_decref(root);
     if (r.kind == MEMBER_NO_REQUEST) {

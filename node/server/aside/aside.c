@@ -32,8 +32,10 @@ struct node_aside {
 
 static int aside_fail(const char *path, int number)
 {
-    log_error("cannot move the old data aside", LOG_STR("path", path),
-              LOG_STR("error", strerror(number)));
+    log_error(
+        "cannot move the old data aside", LOG_STR("path", path),
+        LOG_STR("error", strerror(number)),
+        LOG_STR("what-to-do", "move or delete the files in the directory"));
     return ERR_IO;
 }
 
@@ -168,11 +170,34 @@ static int aside_move_log(const struct node *n)
     return err;
 }
 
-int node_aside_keep_log(const struct node *n, const char *name)
+/* The member's directory is last, since it has the state that asks for this. */
+int node_aside_directory(struct node *n, const char *why)
 {
-    int err = aside_move_log(n);
-    return err ? err
-               : aside_rename(n->paths.wal, "damaged", n->paths.wal, name);
+    const char *data = n->config->data_dir, *wal = n->paths.wal;
+    char name[sizeof DIRECTORY_PREFIX + TEXT_STAMP_SIZE] = DIRECTORY_PREFIX;
+    text_stamp(clock_unix_s(), name + strlen(name));
+    int err = 0;
+    if (n->config->wal_dir[0]) {
+        err = aside_move_log(n);
+        err = err ? err
+                  : aside_rename(wal, "damaged", wal, strchr(name, '.') + 1);
+    }
+    unlink(n->paths.early_state);
+    err = err ? err : aside_rename(data, "member", data, name);
+    if (err == 0) {
+        char *to = mem_printf("%s/%s", data, name);
+        log_warn(why, LOG_STR("path", to));
+        free(to);
+    }
+    return err;
+}
+
+int node_aside_take(const struct node *n, const char *data_dir)
+{
+    int err = aside_rename(data_dir, "member", n->config->data_dir, "member");
+    /* Another node may have been faster. */
+    return err || aside_has(n->config->data_dir, "member") ? err
+                                                           : ERR_NOT_FOUND;
 }
 
 bool node_aside_delete_log(const struct node *n)

@@ -4,7 +4,8 @@
  * only copy of acknowledged writes, so its lineage is recorded beside it. Once
  * the member has caught up again, it compares that record with the cluster's
  * lineage, and reports the revisions that the cluster lacks. Nothing is deleted
- * before that. Loop thread only.
+ * before that. Only lifecycle/ calls the functions that move or delete files.
+ * Loop thread only.
  *
  *   member/former       the record of the store and log in member/
  *   member/former.moved the same after a replacement has moved them, to
@@ -43,8 +44,11 @@ void node_aside_read_members(const struct node *n, struct members *ret);
 void node_aside_tick(struct node *n);
 /* Whether the files of a replacement are compared, and may be deleted. */
 bool node_aside_is_compared(const struct node *n);
-/* Moves the log to a subdirectory of its own directory. */
-int node_aside_keep_log(const struct node *n, const char *name);
+/* Renames the member's directories, so that the host has no data any more. Logs
+ * `why` with the new path. */
+int node_aside_directory(struct node *n, const char *why);
+/* Moves the member of another data directory into this one, which has none. */
+int node_aside_take(const struct node *n, const char *data_dir);
 /* Deletes wal/damaged/. False: there was none. */
 bool node_aside_delete_log(const struct node *n);
 /* The writes that a directory holds and the cluster lacks, and in *ret_path

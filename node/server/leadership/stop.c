@@ -157,14 +157,13 @@ void node_stop(struct node *n)
     timer_start(s->timer, TRANSFER_POLL_MS, TRANSFER_POLL_MS);
 }
 
-static void stop_on_signal(void *ctx)
+void node_terminate(struct node *n, int signal_number)
 {
-    struct node *n = ctx;
     if (n->signal) {
         return;
     }
     /* Also a member that stops in order to restart must exit. */
-    n->signal = loop_caught_signal();
+    n->signal = signal_number;
     if (!n->is_started) {
         loop_stop(n->loop);
     } else if (!n->stopping && !n->restarts) {
@@ -173,6 +172,11 @@ static void stop_on_signal(void *ctx)
                          n->signal == SIGTERM ? "terminated" : "interrupt"));
         node_stop(n);
     }
+}
+
+static void stop_on_signal(void *ctx)
+{
+    node_terminate(ctx, loop_caught_signal());
 }
 
 void node_signals_start(struct node *n)

@@ -7,6 +7,8 @@
 /* From now on SIGTERM and SIGINT abort a start that is waiting, and call
  * node_stop() once n->is_started. */
 void node_signals_start(struct node *n);
+void node_terminate(struct node *n,
+                    int signal_number); /* as that signal does */
 /* Transfers the leadership, then node_stop_clients(). */
 void node_stop(struct node *n);
 /* Ends all client connections, then the loop. */

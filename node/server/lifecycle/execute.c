@@ -1,11 +1,12 @@
-/* The view of this member, and the actions. Each action that outlasts a crash
- * saves the state before it has any other effect. */
+/* The view of a running member, and its actions. Each action that outlasts a
+ * crash saves the state before it has any other effect. */
 #include <assert.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/log.h"
-#include "executor.h"
+#include "internal.h"
 #include "proto/proto.h"
 #include "server/aside/aside.h"
 #include "server/history/history.h"
@@ -16,7 +17,6 @@
 #include "server/peers/forward.h"
 #include "server/process/restart.h"
 #include "server/repair/repair.h"
-#include "server/repair/replace.h"
 #include "server/store/store.h"
 
 enum {
@@ -71,7 +71,7 @@ static void execute_make_view(struct node *n, struct formation_report *own,
         .request_ms = now - l->request_began_ms,
         .copy_age = l->copy_age,
     };
-    node_repair_view(n, ret);
+    execute_view_store(n, ret);
 }
 
 /* ---- requests ---- */
@@ -84,9 +84,11 @@ static void execute_end_request(struct node *n, bool is_granted,
         node_request_respond(n, &l->request, is_granted, text);
     }
     l->request.kind = MEMBER_NO_REQUEST;
-    n->observer->needs_log_ends = l->has_damage;
-    /* The pledges must stay until the new history is reported. */
-    n->observer->claim = n->state.recovers ? n->observer->claim : NULL;
+    if (n->observer) {
+        n->observer->needs_log_ends = l->has_damage;
+        /* The pledges must stay until the new history is reported. */
+        n->observer->claim = n->state.recovers ? n->observer->claim : NULL;
+    }
     free(l->copy_age);
     l->copy_age = NULL;
 }
@@ -179,6 +181,18 @@ static void execute_yield(struct node *n, const struct member_host *to)
         n->restarts = true;
         node_stop(n);
     }
+}
+
+/* The service manager starts the node again, and cofre-start then looks for the
+ * hosts again. */
+static void execute_abandon(struct node *n, struct slice verdict)
+{
+    if (node_state_enter(n, LIFECYCLE_ABANDONED) != 0) {
+        execute_abort_request(n, "cannot write to the data directory");
+        return;
+    }
+    execute_end_request(n, true, verdict);
+    node_terminate(n, SIGTERM);
 }
 
 /* ---- recoveries ---- */
@@ -300,14 +314,17 @@ static bool execute_action(struct node *n, const struct member_view *v,
     case MEMBER_YIELD:
         execute_yield(n, d->host);
         return false;
+    case MEMBER_ABANDON:
+        execute_abandon(n, buf_slice(&d->text));
+        return false;
     case MEMBER_SET_STORE_ASIDE:
-        node_repair_set_aside(n);
+        execute_set_store_aside(n);
         return false;
     case MEMBER_PUT_STORE_BACK:
-        node_repair_keep_damaged(n);
+        execute_restart_with_damaged(n);
         return false;
     case MEMBER_FINISH_REPAIR:
-        node_repair_finish(n);
+        execute_finish_repair(n);
         break;
     case MEMBER_CLAIM:
         execute_claim(n);
@@ -341,6 +358,8 @@ static bool execute_action(struct node *n, const struct member_view *v,
     case MEMBER_REFUSE:
         execute_end_request(n, d->action == MEMBER_GRANT, buf_slice(&d->text));
         break;
+    default:
+        assert(!"an action of a start");
     }
     return true;
 }
@@ -473,33 +492,53 @@ static void execute_begin_request(struct node *n,
     node_observe_forget(n, false);
 }
 
+/* A node that has no usable data may wait indefinitely. */
+static void execute_request_at_start(struct node *n,
+                                     const struct member_request *rq)
+{
+    const struct member_view v = {
+        .state = &n->state, .start = &(struct member_start){0}, .request = *rq};
+    struct member_decision d;
+    n->lifecycle->request = *rq;
+    member_decide(&v, &d);
+    execute_action(n, &v, &d);
+    buf_release(&d.text);
+}
+
 static void execute_on_signal(void *ctx)
 {
     struct node *n = ctx;
     struct member_request rq;
-    if (n->stopping || n->restarts) {
+    if (n->stopping || n->restarts || n->signal) {
         return;
     }
     if (node_request_take(n, &rq)) {
-        execute_begin_request(n, &rq);
+        (n->observer ? execute_begin_request : execute_request_at_start)(n,
+                                                                         &rq);
     }
     n->lifecycle->signaled_ms = loop_now_ms(n->loop);
     execute_decide(
         n, &(struct member_view){.request.kind = n->lifecycle->request.kind});
 }
 
-void node_lifecycle_start(struct node *n)
+void execute_listen(struct node *n)
 {
     n->lifecycle = mem_zalloc(sizeof *n->lifecycle);
-    node_observe_start(n, execute_on_result);
     node_requests_listen(waker_new(n->loop, execute_on_signal, n));
+}
+
+void node_lifecycle_start(struct node *n)
+{
+    node_aside_start(n);
+    node_observe_start(n, execute_on_result);
 }
 
 void node_lifecycle_stop(struct node *n)
 {
-    if (n->observer) {
+    if (n->lifecycle) {
         node_requests_listen(NULL);
         execute_abort_request(n, "this node is stopping; check its log");
-        node_observe_stop(n);
     }
+    node_observe_stop(n);
+    node_aside_stop(n);
 }

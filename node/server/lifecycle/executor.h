@@ -1,13 +1,26 @@
 /*
- * Builds the view of a running member, and executes what member_decide()
- * returns. Nothing else in a running member changes its phase, its history or
- * its pledge, or moves its data. Loop thread only.
+ * Builds the view, and executes what member_decide() returns. Nothing else in
+ * the node changes its phase, its history or its pledge, or moves its data.
+ * Loop thread only.
  */
 #ifndef SERVER_EXECUTOR_H
 #define SERVER_EXECUTOR_H
 
 #include "member/member.h"
-#include "server/member/node.h"
+#include "server/start/boot.h"
+
+/* execute_start.c: opens log and store, and creates the replica, as the
+ * configuration says. Logs every error; on failure the process must exit with
+ * status 1. */
+int node_boot(struct node *n, boot_get_callbacks *get_callbacks);
+
+/* execute_inherit.c: moves the member in `orphan_dir` to `data_dir`.
+ * ERR_NOT_FOUND: the rules do not allow it. */
+int node_inherit(char *data_dir, char *orphan_dir, bool is_dry_run);
+
+/* execute_store.c: when the ports are open, and then every
+ * NODE_UPKEEP_INTERVAL_MS. */
+void node_lifecycle_upkeep(struct node *n);
 
 /* execute.c */
 void node_lifecycle_start(struct node *n);
@@ -36,7 +49,8 @@ void node_removal_reported(void *node, const char *history_text);
 /* requests.c: see MEMBER_REQUEST_FILE. */
 /* From now on SIGURG wakes `w`; NULL: it is ignored again. */
 void node_requests_listen(struct waker *w);
-/* Reads and deletes the request. False: there is none. */
+/* Reads and deletes the request. False: there is none, or it has to wait until
+ * the member runs. */
 bool node_request_take(const struct node *n, struct member_request *ret);
 void node_request_respond(const struct node *n, const struct member_request *rq,
                           bool is_granted, struct slice text);

@@ -44,6 +44,7 @@ bool node_request_take(const struct node *n, struct member_request *ret)
     /* A command that has given up deletes the file itself. */
     bool is_taken = file_read(path, &json) == 0 &&
                     member_request_decode(buf_slice(&json), ret) == 0 &&
+                    (n->observer || ret->kind == MEMBER_JOIN) &&
                     unlink(path) == 0;
     buf_release(&json);
     free(path);

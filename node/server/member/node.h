@@ -82,9 +82,9 @@ struct node {
     /* Index of the last change of `members` since the start: that of the entry,
      * or of the installed snapshot. */
     uint64_t conf_index;
-    /* Last entry that raised the revision, see boot_force.c. Members that join
-     * get a snapshot instead of it, because an etcd member would not raise its
-     * own. */
+    /* Last entry that raised the revision, see execute_force.c. Members that
+     * join get a snapshot instead of it, because an etcd member would not raise
+     * its own. */
     uint64_t raised_index;
     struct members joined; /* from peers, until the log names members */
     bool has_joined;       /* see node_check_joined() */

@@ -135,7 +135,9 @@ struct node_repair {
     const char *logged_action; /* the last message "the store is damaged" has
                                   named this action */
     bool is_put_back; /* no peer sent a store, so the damaged one is served */
-    bool was_denied;  /* the peers responded that they have none either */
+    /* Restarts without the store; NULL: there is no source for another one. */
+    void (*_Atomic on_fatal_damage)(struct node *n, const char *what);
+    bool was_denied; /* the peers responded that they have none either */
     bool
         log_is_damaged; /* old segments are damaged; scrub.c will delete them */
     struct node_corruption *corruption;

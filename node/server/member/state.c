@@ -139,13 +139,8 @@ int node_state_enter(struct node *n, enum lifecycle_phase phase)
     return err;
 }
 
-int node_state_load(struct node *n)
+int node_state_read(struct node *n)
 {
-    if (n->state_writer == NULL) {
-        n->state_writer = mem_zalloc(sizeof *n->state_writer);
-        n->state_writer->paths = n->paths;
-        pthread_mutex_init(&n->state_writer->mutex, NULL);
-    }
     struct buf json = BUF_INIT(STATE_BYTES_MAX);
     const char *path = n->paths.state;
     int number = file_read(path, &json);
@@ -174,7 +169,18 @@ int node_state_load(struct node *n)
             "if other members have the data, move the directory that contains "
             "this file elsewhere; otherwise, delete the file");
     }
-    if (node_markers_read(n) && (err = node_state_save(n)) == 0) {
+    return 0;
+}
+
+int node_state_load(struct node *n)
+{
+    if (n->state_writer == NULL) {
+        n->state_writer = mem_zalloc(sizeof *n->state_writer);
+        n->state_writer->paths = n->paths;
+        pthread_mutex_init(&n->state_writer->mutex, NULL);
+    }
+    int err = node_state_read(n);
+    if (err == 0 && node_markers_read(n) && (err = node_state_save(n)) == 0) {
         node_markers_delete(n);
     }
     return err;

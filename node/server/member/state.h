@@ -12,7 +12,9 @@
 
 struct node;
 
-/* Sets n->state, and moves marker files into the state's file. */
+/* Sets n->state. */
+int node_state_read(struct node *n);
+/* The same, and moves marker files into the state's file. */
 int node_state_load(struct node *n);
 /* Writes n->state, with n->adopted_history if that is set. ERR_IO; a failure to
  * write an adopted history is fatal. */
@@ -25,8 +27,8 @@ void node_state_wait(const struct node *n);
 /* Changes the phase and writes the state; after an error it is unchanged. */
 int node_state_enter(struct node *n, enum lifecycle_phase phase);
 
-/* state_markers.c: adds to n->state what cofre 0.1 has recorded in marker
- * files, and what cofre-recover --join has ordered. False: there are none. */
+/* state_markers.c: adds to n->state what older versions have recorded in marker
+ * files. False: there are none. */
 bool node_markers_read(struct node *n);
 void node_markers_delete(const struct node *n);
 

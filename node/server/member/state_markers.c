@@ -1,12 +1,13 @@
 /* The marker files in which cofre 0.1 has recorded the state of a data
- * directory. cofre-recover --join still writes `yields`: a second writer of the
- * state's file could undo a change of the running node. */
+ * directory, and in which cofre-recover has left its orders up to version 0.6.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "server/member/node.h"
 #include "state.h"
 
@@ -86,6 +87,11 @@ static void markers_read_differs(struct lifecycle *s, const char *text)
     s->store_differs = true;
 }
 
+static void markers_read_recover(struct lifecycle *s, const char *text)
+{
+    s->recovers = true;
+}
+
 /* A later marker overrides the phase of an earlier one. */
 static const struct {
     const char *path; /* under the data directory */
@@ -98,6 +104,7 @@ static const struct {
     {"member/replaced", markers_read_replaced},
     {"member/outdated", markers_read_outdated},
     {"yields", markers_read_yields},
+    {"recover", markers_read_recover},
     {"member/removed", markers_read_removed},
     {"member/restored", markers_read_restored},
     {"member/store.differs", markers_read_differs},
@@ -105,7 +112,7 @@ static const struct {
 
 bool node_markers_read(struct node *n)
 {
-    bool has_any = false;
+    bool has_any = false, recovered = n->state.recovers;
     for (size_t i = 0; i < sizeof markers / sizeof *markers; i++) {
         char *path = mem_printf("%s/%s", n->config->data_dir, markers[i].path);
         struct buf text = BUF_INIT(MARKER_BYTES_MAX);
@@ -115,6 +122,14 @@ bool node_markers_read(struct node *n)
         }
         buf_release(&text);
         free(path);
+    }
+    /* The cluster may have continued since cofre-start last ran. */
+    const char *mode = n->config->initial_cluster_state;
+    if (n->state.recovers && !recovered && mode && strcmp(mode, "auto") != 0) {
+        n->state.recovers = false;
+        log_warn(
+            "cofre-recover had no effect, because this node was not started by "
+            "cofre-start; start it once with --force-new-cluster instead");
     }
     return has_any;
 }

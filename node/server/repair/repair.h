@@ -10,7 +10,8 @@
  *        clients, and requests a snapshot from another member
  *     -> the snapshot becomes the store, and the process restarts
  *
- * member_decide() says when the first step waits, and when it is undone.
+ * member_decide() chooses these steps, and lifecycle/execute_store.c executes
+ * them.
  *
  * For Raft, a member without a store is an ordinary follower, since its log is
  * complete: it acknowledges entries and votes, but never leads. So a repair
@@ -27,27 +28,17 @@
 #include "peer/peer.h"
 #include "replica/replica.h"
 
-struct boot_log;
+struct kvdb_damage;
 struct node;
 
 /* ---- repair.c ---- */
-/* At start, before the store is opened: if there is none, decides whether it is
- * rebuilt from the log, received from a peer, or the damaged one again. */
-void node_repair_choose(struct node *n, struct boot_log *log);
 void node_repair_pass(struct node *n); /* after each pass */
-/* When the ports are open, and then every NODE_UPKEEP_INTERVAL_MS. */
-void node_repair_tick(struct node *n);
 /* Appends the metrics of repairs. */
 void node_metrics_repair(struct node *n, struct buf *out);
-
-/* For the executor. */
-/* Sets `store` and `can_rebuild` of a view that has `has_flushed`. */
-void node_repair_view(const struct node *n, struct member_view *v);
+/* NULL: none is known. */
+const struct kvdb_damage *node_repair_damage(const struct node *n);
 /* Logs the damage, unless the last message had the same `what_follows`. */
 void node_repair_log_damage(struct node *n, const char *what_follows);
-void node_repair_set_aside(struct node *n);    /* MEMBER_SET_STORE_ASIDE */
-void node_repair_keep_damaged(struct node *n); /* MEMBER_PUT_STORE_BACK */
-void node_repair_finish(struct node *n);       /* MEMBER_FINISH_REPAIR */
 
 /* POST without a body, from the leader: the data of this member differ from
  * those of a majority. */

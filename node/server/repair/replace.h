@@ -34,39 +34,6 @@ enum {
     REPLACE_UNCERTAIN = 504,
 };
 
-/* ---- replace_file.c ---- */
-/* Writes paths.member_list, the members that get requests. Logs the error. */
-int replacement_write_members(const struct node *n, const struct members *ms);
-/* The cluster, whose members are now `ms`, has added this host as member `id`:
- * enters LIFECYCLE_ADDED. Logs the error. */
-int replacement_note_added(struct node *n, const struct members *ms,
-                           uint64_t id);
-
-/* ---- boot_replace.c ---- */
-enum replace_result {
-    REPLACED,      /* the phase is LIFECYCLE_ADDED */
-    REMOVED,       /* the cluster has removed the member before */
-    NOT_SUPPORTED, /* all members run etcd or old versions */
-    NOT_STORED,    /* the state file cannot be written; logged */
-    RETRY,
-};
-/* Requests to replace member n->id, whose log is damaged or lost. NULL: no
- * other member is known. `waiting` is a static text for the log. */
-struct replace_attempt;
-struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting);
-/* Sends one request to each member, until one has made the replacement. */
-enum replace_result boot_replace_round(struct replace_attempt *a);
-void boot_replace_end(struct replace_attempt *a); /* NULL is fine */
-
-/* The log is damaged: sends requests until another member has replaced this
- * one, and logs why it waits. ERR_NOT_FOUND: no member could do so. */
-int boot_replace(struct node *n, const char *damage);
-
-/* Moves the old log and store aside, and creates the log of the added member.
- * Logs the error. */
-int boot_replace_log(struct node *n);
-
-/* ---- replace.c ---- */
 /* Handles a request for a replacement. `is_retry`: an earlier request may have
  * succeeded although its response was lost. */
 void node_replace_answer(struct node *n, bool is_retry, struct slice body,

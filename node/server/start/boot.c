@@ -1,7 +1,7 @@
 /*
- * The steps of a start that open log and store, and create the replica. No data
- * is deleted here: inconsistent data is rejected with a message that names its
- * path and the remedy.
+ * The steps of a start that create or open the log, and create the replica. No
+ * data is deleted here: inconsistent data is rejected with a message that names
+ * its path and the remedy.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -9,18 +9,12 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "base/bug.h"
-#include "base/container.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "boot.h"
-#include "server/aside/aside.h"
 #include "server/listeners/certificates.h"
 #include "server/metrics/metrics.h"
-#include "server/process/restart.h"
-#include "server/repair/repair.h"
-#include "server/snapshots/snapshots.h"
 #include "server/store/store.h"
 
 enum {
@@ -68,6 +62,12 @@ static int boot_check_self(const struct node *n, const struct members *ms,
         return ERR_INVALID;
     }
     return 0;
+}
+
+bool boot_is_automatic(const struct node *n)
+{
+    return strcmp(n->config->initial_cluster_state, "auto") == 0 &&
+           !n->config->force_new_cluster;
 }
 
 bool boot_is_joining(const struct node *n)
@@ -195,26 +195,15 @@ int boot_create_log(struct node *n, const struct members *first_members,
 
 /* ---- a member with a log ---- */
 
-/* A member without a store and with an empty log has promised nothing, so it
- * can begin again as a host without data. */
-static int boot_drop_empty_log(struct node *n)
+int boot_refuse_first_start(const struct node *n)
 {
-    log_warn("the first start was interrupted, and the host list has changed "
-             "since then; starting over",
-             LOG_STR("path", n->paths.wal));
-    node_storage_close(n);
-    int err = node_aside_move(n, false);
-    if (err == 0) {
-        node_aside_delete_log(n);
-        log_flush(LOG_FLUSH_MS);
-        restart_now();
-    }
-    return err;
+    return boot_refuse("the first start of this member was interrupted",
+                       n->paths.wal,
+                       "start it with the same flags as before, or with "
+                       "an empty data directory");
 }
 
-/* The first start of a new cluster was interrupted after the log had been
- * created: write the first entries now. */
-static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
+int boot_finish_first_start(struct node *n, struct boot_log *log)
 {
     const struct config *c = n->config;
     struct members ms;
@@ -235,16 +224,7 @@ static int boot_write_first_entries_again(struct node *n, struct boot_log *log)
         }
         members_release(&ms);
     }
-    if (err == ERR_MISMATCH && boot_is_automatic(n) &&
-        access(n->paths.store, F_OK) != 0) {
-        return boot_drop_empty_log(n);
-    }
-    return err == 0
-               ? 0
-               : boot_refuse("the first start of this member was interrupted",
-                             n->paths.wal,
-                             "start it with the same flags as before, or with "
-                             "an empty data directory");
+    return err == 0 || err == ERR_MISMATCH ? err : boot_refuse_first_start(n);
 }
 
 static int boot_wait_for_lock(struct node *n, const struct wal_config *config,
@@ -288,18 +268,6 @@ static int boot_check_restored_log(struct node *n)
     return err;
 }
 
-/* A later cofre-start would force a recovery of a cluster that has gone on. */
-static void boot_drop_recovery_request(const struct node *n)
-{
-    char *path = mem_printf("%s/" CONTAINER_RECOVER, n->config->data_dir);
-    if (unlink(path) == 0) {
-        log_warn(
-            "cofre-recover had no effect, because this node was not started by "
-            "cofre-start; start it once with --force-new-cluster instead");
-    }
-    free(path);
-}
-
 int boot_open_log(struct node *n, struct boot_log *log)
 {
     log_info("server has already been initialized",
@@ -314,59 +282,10 @@ int boot_open_log(struct node *n, struct boot_log *log)
     int err = boot_wait_for_lock(n, &wc, log, &who);
     n->id = who.member_id;
     n->cluster_id = who.cluster_id;
-    if (err == ERR_INVALID) { /* of wal_open(), so not logged yet */
-        return boot_refuse("cannot open the write-ahead log", n->paths.wal,
-                           wal_error_text());
-    }
-    if (err == 0) {
-        boot_drop_recovery_request(n);
-    }
-    /* The log of a member that joins is empty until the leader fills it. */
-    return err || boot_is_joining(n) || n->state.phase != LIFECYCLE_NORMAL ||
-                   !boot_log_is_empty(log)
-               ? err
-               : boot_write_first_entries_again(n, log);
-}
-
-/* A store that cannot be opened, or that ends before the log begins, is
- * repaired: node_repair_restart() does not return if that is possible. */
-int boot_open_store(struct node *n, bool had_log, struct boot_log *log)
-{
-    int err = node_snapshot_finish(n, log->installed);
-    if (err) {
-        return err;
-    }
-    if (had_log) {
-        node_repair_choose(n, log);
-    } else {
-        n->repair.log_is_complete = access(n->paths.store, F_OK) != 0;
-    }
-    if (had_log && n->state.store_differs && !n->repair.lacks_store &&
-        !n->config->force_new_cluster && access(n->paths.store, F_OK) != 0 &&
-        !HAS_BUG(LIFE_REPAIR_UNDONE)) {
-        return boot_refuse(
-            "the store is missing, and the write-ahead log would rebuild "
-            "different data",
-            n->paths.store,
-            "restore from a backup, or start once with --force-new-cluster");
-    }
-    err = node_store_open(n);
-    if (err == ERR_CORRUPT && had_log) {
-        node_repair_restart(n, "it cannot be opened");
-    } else if (err == 0 && !boot_log_is_short(log, n) &&
-               boot_log_is_foreign(log, n)) {
-        /* The log or the store may have the only copy of acknowledged writes.
-         */
-        return boot_refuse(
-            "the write-ahead log and the store come from different cluster "
-            "histories or branches",
-            n->paths.wal,
-            "put back the matching data and WAL directories; or empty both, "
-            "and the cluster will replace this member");
-    } else if (err == 0 && boot_log_has_gap(log, n)) {
-        node_repair_restart(n, "it ends before the log begins");
-    }
-    return err;
+    /* ERR_INVALID of wal_open() is not logged yet. */
+    return err == ERR_INVALID ? boot_refuse("cannot open the write-ahead log",
+                                            n->paths.wal, wal_error_text())
+                              : err;
 }
 
 /* With little memory, a lagging follower receives a snapshot sooner. From
@@ -404,4 +323,27 @@ int boot_start_replica(struct node *n, struct boot_log *log,
         node_measure_callbacks(n, &callbacks);
     }
     return boot_replica(n, log, &rc, &callbacks);
+}
+
+/* ---- etcd's data ---- */
+
+static bool boot_has_file(const struct node *n, const char *suffix)
+{
+    char *path = mem_printf("%s%s", n->paths.member, suffix);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
+/* The last two cases remain if a crash interrupts a conversion. */
+int boot_check_not_etcd(const struct node *n)
+{
+    bool is_etcd = boot_has_file(n, "/snap/db") ||
+                   boot_has_file(n, "/cofre.new") ||
+                   (boot_has_file(n, ".new") && !boot_has_file(n, ""));
+    return is_etcd
+               ? boot_refuse("this is an etcd data directory", n->paths.member,
+                             "this build cannot convert it; start the default "
+                             "build of cofre once to do so")
+               : 0;
 }

@@ -1,4 +1,4 @@
-/* The start of a member. */
+/* What the actions of a start use to open files and to ask other hosts. */
 #ifndef SERVER_BOOT_H
 #define SERVER_BOOT_H
 
@@ -7,23 +7,15 @@
 /* Called when it is known whether the member has a store. */
 typedef void boot_get_callbacks(struct node *n, struct replica_callbacks *ret);
 
-/* start.c: opens log and store, and creates the replica, as the configuration
- * says. Logs every error; on failure the process must exit with status 1. */
-int node_boot(struct node *n, boot_get_callbacks *get_callbacks);
-/* boot_replica.c: call it when the entries known to be committed are applied. A
- * single voter campaigns immediately; a member that was removed stops. */
-void node_start_role(struct node *n);
-/* Flushes the store, then closes store and log. */
+/* boot_replica.c: flushes the store, then closes store and log. */
 void node_storage_close(struct node *n);
 
 /* settings.c: logs the configuration and the listeners at start */
 void node_log_settings(const struct node *n, bool is_initialized);
 void node_log_listeners(struct node *n);
 
-/* start.c */
-bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */
-
 /* boot.c: the steps of a start that open files. They log their errors. */
+bool boot_is_automatic(const struct node *n); /* --initial-cluster-state=auto */
 /* Lets the features replace --initial-cluster. */
 int boot_discover(struct node *n);
 /* Creates the log of a new member, as --initial-cluster and its state say. If
@@ -33,17 +25,14 @@ int boot_create_log(struct node *n, const struct members *first_members,
 /* Sets the member's ids as far as the log has them. Errors of wal_open() are
  * not logged; ERR_INVALID is. */
 int boot_open_log(struct node *n, struct boot_log *log);
-/* `had_log`: the log existed before this start. */
-int boot_open_store(struct node *n, bool had_log, struct boot_log *log);
+/* For the empty log of a new cluster's interrupted first start. ERR_MISMATCH,
+ * which is not logged: the settings no longer describe that cluster. */
+int boot_finish_first_start(struct node *n, struct boot_log *log);
+int boot_refuse_first_start(const struct node *n);
 /* Whether --initial-cluster-state is `existing`. */
 bool boot_is_joining(const struct node *n);
 int boot_start_replica(struct node *n, struct boot_log *log,
                        boot_get_callbacks *get_callbacks);
-
-/* boot_directories.c */
-/* Renames the member's directories, so that the host has no data any more. Logs
- * `why` with the new path, or the error. */
-int boot_set_aside(struct node *n, const char *why);
 /* ERR_INVALID: the data directory contains etcd's files. Logs the error. */
 int boot_check_not_etcd(const struct node *n);
 
@@ -86,24 +75,6 @@ struct boot_response {
 int boot_fetch(struct node *n, const char *at, const char *method,
                const char *path, const char *json, struct boot_response *ret);
 
-/* form.c: --initial-cluster-state=auto */
-/* With COFRE_RESTORE, a new cluster begins with a backup: the node executes
- * COFRE_RESTORE_PROGRAM with its own arguments, which restores it, and then
- * starts the node again. */
-#define NODE_RESTORE "COFRE_RESTORE"
-#define NODE_RESTORE_PROGRAM "COFRE_RESTORE_PROGRAM"
-/* Before a bootstrap: an empty cluster must not pass for a restored one. The
- * kit's scripts name in COFRE_UNSUPPORTED_RESTORE a variable with which another
- * image would restore. Logs the error. */
-int boot_check_no_restore(void);
-/* Returns when this host is a bootstrap member, or in the phase
- * LIFECYCLE_ADDED. Logs errors. *ret_first_members stays empty, unless the
- * cluster has begun with a list other than --initial-cluster. */
-int boot_form(struct node *n, struct members *ret_first_members);
-/* For a host that has data: gives it a volume that is not a bootstrap member.
- */
-int boot_leave_bootstrap_members(struct node *n);
-
 /* boot_join.c */
 /* Gets from the other members the ids of the cluster and of this member, which
  * is `self` in `own`, and their member list, which becomes n->joined. */
@@ -113,10 +84,5 @@ int boot_check_learners(const struct node *n, int64_t count);
 /* Asks the member at this peer URL whether its store fits into this node's
  * quota; true if it does not tell. Otherwise sets `why`. */
 bool boot_fits_quota(struct node *n, const char *url, struct buf *why);
-
-/* boot_force.c */
-/* --force-new-cluster: appends entries that remove the other members and make
- * this one a voter, as the beginning of a new history. */
-int boot_force_new(struct node *n, struct boot_log *log);
 
 #endif

@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "boot.h"
 #include "proto/proto.h"
-#include "server/lifecycle/executor.h"
 #include "server/membership/membership.h"
 #include "server/store/store.h"
 
@@ -123,18 +122,6 @@ int boot_replica(struct node *n, struct boot_log *log,
                            "restore this member from a snapshot");
     }
     return 0;
-}
-
-void node_start_role(struct node *n)
-{
-    struct raft_conf_state conf;
-    node_conf_of_members(n, &conf);
-    if (members_is_removed(&n->members, n->id)) {
-        node_removed_soon(n);
-    }
-    if (conf.voter_count == 1 && conf.voters[0] == n->id) {
-        raft_campaign(replica_raft(n->replica));
-    }
 }
 
 void node_storage_close(struct node *n)

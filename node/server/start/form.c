@@ -1,7 +1,6 @@
 /*
  * --initial-cluster-state=auto: a host without data collects the reports of the
- * expected hosts, and does what formation_decide() returns, until it can start.
- * In the meantime it responds to the others on its peer URLs.
+ * expected hosts, and responds to them on its peer URLs.
  */
 #include "form.h"
 
@@ -12,23 +11,15 @@
 #include "base/err.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/text.h"
 #include "boot.h"
 #include "server/aside/aside.h"
 #include "server/listeners/certificates.h"
 #include "server/listeners/listen.h"
-#include "server/member/state.h"
 #include "server/neighbours/neighbours.h"
 #include "server/peers/fetch.h"
-#include "server/process/restart.h"
-#include "server/repair/replace.h"
 
 enum {
     REQUEST_MS = 2000,
-    PAUSE_MS = 500,
-    /* The wait can last for days, so the pause becomes longer. */
-    PAUSE_LONG_MS = 2000,
-    ROUNDS_SHORT = 100,
     WHY_MAX = 64 << 10,
 };
 
@@ -104,7 +95,7 @@ static void form_read_former(struct form *f)
     members_release(&f->former);
 }
 
-static int form_begin(struct form *f)
+int form_begin(struct form *f)
 {
     struct node *n = f->node;
     struct config *c = n->config;
@@ -125,20 +116,6 @@ static int form_begin(struct form *f)
     }
     struct formation *s = &f->state;
     struct buf expects = BUF_INIT(WHY_MAX);
-    /* Other parts of the state may be of data that an operator has deleted. The
-     * bootstrap members of another list of hosts would give two clusters one
-     * history. */
-    if (n->state.phase != LIFECYCLE_REQUESTED) {
-        const struct lifecycle old = n->state;
-        n->state = (struct lifecycle){.volume = old.volume,
-                                      .cluster_id = f->expected.cluster_id};
-        if (old.cluster_id == 0 || old.cluster_id == f->expected.cluster_id) {
-            n->state.bootstrap_members = old.bootstrap_members;
-        }
-    }
-    n->state.volume = n->state.volume ? n->state.volume : node_random();
-    s->bootstrap_members = n->state.bootstrap_members;
-    s->volume = n->state.volume;
     s->expected = &f->expected;
     for (uint32_t i = 0; i < f->expected.count; i++) {
         if (strcmp(f->expected.list[i].name, c->name) == 0) {
@@ -163,7 +140,7 @@ static int form_begin(struct form *f)
                                  : "");
     s->expects = buf_detach_text(&expects);
     s->began_ms = loop_clock_ms(n->loop);
-    return node_state_save(n);
+    return 0;
 }
 
 static void form_release_reports(struct form *f)
@@ -174,16 +151,13 @@ static void form_release_reports(struct form *f)
     formation_report_release(&f->caller);
 }
 
-static void form_end(struct form *f)
+void form_end(struct form *f)
 {
     form_release_reports(f);
-    boot_replace_end(f->replacing);
     members_release(&f->expected);
     members_release(&f->former);
     member_release(&f->caller_host);
     free(f->state.expects);
-    free(f->replacing_list);
-    free(f->logged);
 }
 
 /* ---- requests of other hosts ---- */
@@ -235,7 +209,7 @@ static struct tls *form_dial_tls(void *ctx, const struct url *url)
     return node_dial_tls(f->node, url);
 }
 
-static int form_listen(struct form *f)
+int form_listen(struct form *f)
 {
     struct node *n = f->node;
     const struct peer_config pc = {
@@ -254,7 +228,7 @@ static int form_listen(struct form *f)
     return node_listen_for_peers(n);
 }
 
-static void form_unlisten(struct node *n)
+void form_unlisten(struct node *n)
 {
     node_unlisten(n);
     peers_free(n->peers);
@@ -357,7 +331,7 @@ static void form_choose_former(struct form *f)
     }
 }
 
-static void form_collect(struct form *f)
+void form_collect(struct form *f)
 {
     uint32_t left = 0;
     form_choose_former(f);
@@ -383,233 +357,4 @@ static void form_collect(struct form *f)
     if (left) {
         boot_run_loop(f->node);
     }
-}
-
-/* ---- decisions ---- */
-
-/* Logs why this host waits, once for each reason. Takes over `why`. */
-static void form_log(struct form *f, char *why)
-{
-    if (text_replace(&f->logged, why)) {
-        log_warn(why);
-    }
-}
-
-static int form_add(struct form *f, const struct formation_report *cluster,
-                    bool is_standby)
-{
-    struct node *n = f->node;
-    struct buf why = BUF_INIT(WHY_MAX);
-    struct members all;
-    uint64_t id;
-    if (!f->has_asked) {
-        f->has_asked = true;
-        log_info(is_standby
-                     ? "asking the cluster to add this host as a standby"
-                     : "asking the cluster to add this host as a learner",
-                 LOG_ID("cluster-id", cluster->members.cluster_id));
-    }
-    int err =
-        form_add_member(n, &cluster->members, is_standby, &id, &all, &why);
-    if (err == 0) {
-        n->state.history = cluster->lineage.history;
-        n->state.is_promoted = true;
-        err = boot_make_directories(n);
-        err = err ? err : replacement_note_added(n, &all, id);
-        members_release(&all);
-    } else {
-        form_log(f, mem_printf("the cluster did not add this host: %s",
-                               buf_text(&why)));
-        err = ERR_AGAIN;
-    }
-    buf_release(&why);
-    return err;
-}
-
-static int form_replace(struct form *f, const struct formation_decision *d)
-{
-    struct node *n = f->node;
-    const struct members *ms = &d->cluster->members;
-    struct buf list = BUF_INIT(WHY_MAX * MEMBERS_MAX);
-    members_to_json(ms, &list);
-    /* The requests go to the URLs in the list, which may change in the
-     * meantime. */
-    if (text_replace(&f->replacing_list, buf_detach_text(&list)) ||
-        f->replacing == NULL) {
-        int err = boot_make_directories(n);
-        err = err ? err : replacement_write_members(n, ms);
-        if (err) {
-            return err;
-        }
-        n->id = d->old->id;
-        n->cluster_id = ms->cluster_id;
-        n->state.history = d->cluster->lineage.history;
-        log_warn("data directory is empty; asking the cluster to replace this "
-                 "member",
-                 LOG_ID("lost-member-id", n->id),
-                 LOG_ID("cluster-id", n->cluster_id));
-        boot_replace_end(f->replacing);
-        f->replacing = boot_replace_begin(
-            n,
-            "data directory is empty; this member is waiting to be replaced");
-    }
-    struct buf why = BUF_INIT(WHY_MAX);
-    enum replace_result result =
-        f->replacing ? boot_replace_round(f->replacing) : NOT_SUPPORTED;
-    if (result == NOT_SUPPORTED &&
-        form_remove_member(n, ms, d->old->id, &why) != 0) {
-        form_log(f, mem_printf("the cluster did not remove the lost member: %s",
-                               buf_text(&why)));
-    }
-    buf_release(&why);
-    /* After a removal the next round adds this host. */
-    return result == REPLACED ? 0 : result == NOT_STORED ? ERR_IO : ERR_AGAIN;
-}
-
-int boot_check_no_restore(void)
-{
-    const char *backup = getenv(NODE_RESTORE);
-    const char *setting = backup && backup[0]
-                              ? NODE_RESTORE
-                              : getenv("COFRE_UNSUPPORTED_RESTORE");
-    if (setting == NULL) {
-        return 0;
-    }
-    log_error("this node has no data, and cannot restore the backup that a "
-              "setting asks for",
-              LOG_STR("setting", setting),
-              LOG_STR("what-to-do",
-                      "remove the setting, or run cofre-start with "
-                      "COFRE_RESTORE=FILE and without a configuration file"));
-    return ERR_INVALID;
-}
-
-static int form_found(struct form *f, const struct formation_decision *d)
-{
-    struct node *n = f->node;
-    /* The report of a bootstrap member that has started; NULL: none has. */
-    const struct formation_report *cluster = d->cluster;
-    if (cluster == NULL && boot_check_no_restore() != 0) {
-        return ERR_INVALID;
-    }
-    for (uint32_t i = 0; d->first_members && i < d->first_members->count; i++) {
-        members_put(f->first_members, &d->first_members->list[i]);
-        f->first_members->cluster_id = d->first_members->cluster_id;
-    }
-    log_info(cluster ? "starting as one of the initial members"
-                     : "bootstrapping a new cluster",
-             LOG_STR("initial-cluster", n->config->initial_cluster));
-    n->state.history = cluster
-                           ? cluster->lineage.history
-                           : (struct history){history_id_of_bootstrap_members(
-                                 &n->state.bootstrap_members)};
-    n->state.is_promoted = false;
-    int err = boot_make_directories(n);
-    return err ? err : node_state_enter(n, LIFECYCLE_NORMAL);
-}
-
-/* The program that reads or restores the backup then starts the node again. */
-static int form_restore(struct form *f)
-{
-    struct node *n = f->node;
-    const char *program = getenv(NODE_RESTORE_PROGRAM);
-    form_unlisten(n);
-    if (program && access(program, X_OK) == 0) {
-        log_flush(LOG_FLUSH_MS);
-        restart_as(program);
-    }
-    log_error("cannot restore the backup",
-              LOG_STR("error", "start this node with cofre-start"),
-              LOG_STR("backup", getenv(NODE_RESTORE)));
-    return ERR_INVALID;
-}
-
-/* Turns a decision to join into a wait if the store exceeds the quota. */
-static void form_check_quota(struct form *f, struct formation_decision *d)
-{
-    if (d->action != FORMATION_ADD && d->action != FORMATION_ADD_STANDBY &&
-        d->action != FORMATION_REPLACE) {
-        return;
-    }
-    const struct member *host =
-        d->cluster == &f->caller ? &f->caller_host
-                                 : &f->expected.list[d->cluster - f->reports];
-    if (!boot_fits_quota(f->node, host->peer_urls[0], &d->why)) {
-        d->action = FORMATION_WAIT;
-    }
-}
-
-/* One round. 0: this host can start; ERR_AGAIN: not yet. */
-static int form_step(struct form *f)
-{
-    struct formation_decision d;
-    struct formation_volumes before = f->state.bootstrap_members;
-    int err = 0;
-    form_collect(f);
-    formation_decide(&f->state, f->reports, loop_clock_ms(f->node->loop), &d);
-    if (memcmp(&before, &f->state.bootstrap_members, sizeof before) != 0) {
-        f->node->state.bootstrap_members = f->state.bootstrap_members;
-        err = node_state_save(f->node);
-    }
-    form_check_quota(f, &d);
-    if (d.why.size) {
-        form_log(f, mem_strdup(buf_text(&d.why)));
-    }
-    if (err == 0) {
-        switch (d.action) {
-        case FORMATION_WAIT:
-            err = ERR_AGAIN;
-            break;
-        case FORMATION_BOOTSTRAP:
-            err = form_found(f, &d);
-            break;
-        case FORMATION_READ_BACKUPS:
-        case FORMATION_RESTORE:
-            err = form_restore(f);
-            break;
-        case FORMATION_ADD:
-        case FORMATION_ADD_STANDBY:
-            err = form_add(f, d.cluster, d.action == FORMATION_ADD_STANDBY);
-            break;
-        case FORMATION_REPLACE:
-            err = form_replace(f, &d);
-            break;
-        }
-    }
-    buf_release(&d.why);
-    return err;
-}
-
-/* ---- interface ---- */
-
-int boot_form(struct node *n, struct members *ret_first_members)
-{
-    struct form f = {.node = n, .first_members = ret_first_members};
-    int err = form_begin(&f);
-    err = err ? err : form_listen(&f);
-    while (err == 0 && (err = form_step(&f)) == ERR_AGAIN) {
-        boot_pause(n, f.state.rounds < ROUNDS_SHORT ? PAUSE_MS : PAUSE_LONG_MS);
-        err = 0;
-    }
-    if (n->peers) {
-        form_unlisten(n);
-    }
-    form_end(&f);
-    return err;
-}
-
-/* With its data this host is a member. If it loses log and store, it must not
- * be one of the bootstrap members again. */
-int boot_leave_bootstrap_members(struct node *n)
-{
-    struct lifecycle *s = &n->state;
-    bool needs_volume = s->volume == 0;
-    for (uint32_t i = 0; i < s->bootstrap_members.count; i++) {
-        needs_volume |= s->bootstrap_members.list[i] == s->volume;
-    }
-    if (!needs_volume) {
-        return 0;
-    }
-    s->volume = node_random();
-    return node_state_save(n);
 }

@@ -13,25 +13,12 @@
 
 enum { DISK_FULL_BYTES = 1 << 20 }; /* less free space counts as a full disk */
 
-void node_repair_restart(struct node *n, const char *what)
+void node_note_fatal_damage(struct node *n, const char *what)
 {
-    if (!node_fault_has_source()) {
-        return;
+    void (*restart)(struct node *, const char *) = n->repair.on_fatal_damage;
+    if (restart) {
+        restart(n, what);
     }
-    int number = node_fault_set_aside();
-    if (number && number != ENOENT) {
-        log_error("cannot move the damaged store aside",
-                  LOG_STR("path", n->paths.store),
-                  LOG_STR("error", strerror(number)));
-        return;
-    }
-    file_sync_directory(n->paths.member);
-    log_error("the store is damaged and was moved aside; restarting this "
-              "member without it",
-              LOG_STR("path", n->paths.store), LOG_STR("damage", what),
-              LOG_STR("set-aside-as", n->paths.damaged));
-    log_flush(LOG_FLUSH_MS);
-    restart_now();
 }
 
 static void boot_wal_notified(void *ctx)
@@ -48,7 +35,7 @@ static void boot_on_storage_failure(void *ctx, int err, const char *text)
     struct statvfs disk;
     uint64_t free_bytes = 0;
     if (err == ERR_CORRUPT) {
-        node_repair_restart(n, text);
+        node_note_fatal_damage(n, text);
     }
     if (statvfs(n->paths.member, &disk) == 0) {
         free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;

@@ -46,25 +46,15 @@ void boot_sync_log(struct wal *w);
 /* ---- files.c ---- */
 struct kvdb_config boot_kvdb_config(struct node *n);
 struct wal_config boot_wal_config(struct node *n);
-/* The store is damaged. Renames it and restarts the process
- * immediately. Returns when there is no other source for a store. Any thread.
- */
-void node_repair_restart(struct node *n, const char *what);
+/* The process cannot continue with its store. Returns only if no other store
+ * can be had. Any thread. */
+void node_note_fatal_damage(struct node *n, const char *what);
 
 /* ---- unreadable.c ---- */
 /* Whether the log has every entry, and would rebuild the same store. */
 bool node_log_is_complete(const struct node *n);
 /* The hook `may_reject` of apply.h. */
 bool node_may_reject_entry(void *ctx);
-
-/* ---- fault.c ---- */
-/* From now on, a page of the store that cannot be read restarts the process
- * without the store, if `has_source`. */
-void node_fault_handle(const struct node *n, bool has_source);
-bool node_fault_has_source(void); /* the last `has_source` */
-/* Renames the store, so that the next start finds none. 0 or errno.
- * Async-signal-safe. */
-int node_fault_set_aside(void);
 
 /* ---- copies.c ---- */
 /* Reads the member list from its file beside the store. */

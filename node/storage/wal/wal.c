@@ -170,6 +170,16 @@ static int lock_directory(struct wal *w)
     return failed ? wal_fail_errno(ERR_IO, "lock", w->dir) : 0;
 }
 
+bool wal_is_locked(const char *dir)
+{
+    char *path = mem_printf("%s/lock", dir);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
+    close_fd(fd);
+    free(path);
+    return is_locked;
+}
+
 static int make_directory(const struct wal *w)
 {
     bool is_made;

@@ -78,6 +78,7 @@ struct wal_stats {
 
 /* 1 if `dir` holds a log, 0 if not; ERR_IO if the directory cannot be read. */
 int wal_exists(const char *dir);
+bool wal_is_locked(const char *dir); /* by a process that has it open */
 
 /* Creates a log atomically: the first segment is written under a temporary
  * name, synced and renamed. ERR_EXISTS, ERR_IO, ERR_NO_SPACE. */

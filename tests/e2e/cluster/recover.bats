@@ -90,6 +90,24 @@ lists_only() { # NAME...
     [ ! -e "$DIR/1.data/leaving" ]
 }
 
+# bats test_tags=safety
+@test "the orders that an older cofre-recover has left in files are executed" {
+    cluster_init 3 --initial-cluster-state auto
+    cluster_start
+    ctl put a 1
+    wait_for 30 has_value 1 a 1
+    kill_all
+    touch "$DIR/1.data/recover"
+    echo "by command" >"$DIR/2.data/yields"
+    node_start 1
+    node_start 2
+    wait_for 30 ctl_on 1 put b 1
+    wait_for 60 has_value 2 b 1
+    is 1 "$(value_on 2 a)"
+    grep -q 'its data has been moved aside' "$DIR/2.log"
+    is "" "$(find "$DIR" -name recover -o -name yields)"
+}
+
 @test "a request of cofre-recover ends when the node starts without cofre-start" {
     cluster_init 1
     cluster_start
@@ -254,6 +272,7 @@ lists_only() { # NAME...
     start_as_kit 1
     wait_for 30 ctl put a 1
     ctl put b 1
+    has "$(ETCD_DATA_DIR=$DIR/1.data ctl host recover --join)" "This node may have the only copy"
     ETCD_DATA_DIR=$DIR/1.data ctl host recover --join --yes
     wait_for 30 node_dead 1
     cluster_start

@@ -86,7 +86,9 @@ restart_together() {
     has "$(on 1 endpoint status -w json)" "belongs to a separate cluster"
     wait_for 10 value 1 /one 1
     wait_for 10 value 3 /three 3
-    has "$(recover 3 --join)" "Nothing has been changed"
+    run recover 3 --join
+    has "$output" "Nothing has been changed"
+    [[ $output != *Warning* ]]
     recover 3 --join --yes
     wait_for 60 value 3 /one 1
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"

@@ -160,10 +160,8 @@ ETCD_DATA_DIR=$BATS_TEST_TMPDIR/data
 <read>" "$output"
     starts --force-new-cluster
     has "$output" ETCD_FORCE_NEW_CLUSTER=true
-    touch "$BATS_TEST_TMPDIR/data/recover"
     starts --force-new-cluster=false
-    has "$output" "<--force-new-cluster>"
-    run ! grep FORCE_NEW <<<"$output"
+    has "$output" ETCD_INITIAL_CLUSTER_STATE=auto
 }
 
 @test "the scripts of pods and of other images' containers read flags alike" {

@@ -1,8 +1,8 @@
 /* The copy of the member list, for a member that --initial-cluster lacks. */
 #include "../test.h"
 
+#include "server/lifecycle/internal.h"
 #include "server/member/node.h"
-#include "server/repair/replace.h"
 #include "server/store/store.h"
 
 enum { FIRST = 1, SELF = 2, SUCCESSOR = 3 };

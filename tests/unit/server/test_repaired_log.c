@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "server/aside/aside.h"
+#include "server/lifecycle/internal.h"
 #include "server/member/node.h"
 #include "server/member/state.h"
 #include "server/repair/repair.h"
@@ -45,6 +46,9 @@ static int lose_repaired_store(void **state)
                                    .store = "store.mdb",
                                    .damaged = "store.damaged.mdb",
                                    .epochs = "epochs",
+                                   .blank = "store.new.blank.mdb",
+                                   .incoming = "store.new.mdb",
+                                   .snap = "snap",
                                    .member_list = "members"}};
     boot_log_init(&whole_log, UINT64_MAX, UINT64_MAX);
     for (uint64_t index = 1; index <= 3; index++) {
@@ -66,7 +70,11 @@ static int release(void **state)
 /* Raft sends a snapshot to a new member only if the log lacks entry 1. */
 static void member_offers_no_log_from_the_first_entry(void **state)
 {
-    node_repair_choose(&node, &whole_log);
+    struct member_start facts = {0};
+    assert_int_equal(execute_check_store(&node, true, &whole_log, &facts), 0);
+    assert_true(facts.store == MEMBER_FILE_MISSING && facts.has_peers &&
+                !facts.can_rebuild);
+    execute_without_store(&node, MEMBER_REQUEST_STORE, &whole_log);
     assert_true(node.repair.lacks_store);
     assert_int_equal(whole_log.base_index, 1);
 }
@@ -82,7 +90,7 @@ static void log_stays_unusable_after_a_rebuild(void **state)
     kvdb_drain(s.db);
     node.store.mvcc = s.mvcc;
     node.repair.has_damaged_file = file_mark(node.paths.damaged) == 0;
-    node_repair_finish(&node);
+    execute_finish_repair(&node);
     assert_int_not_equal(node.repair.repaired_s, 0);
     assert_true(node.state.store_differs);
     store_close(&s);

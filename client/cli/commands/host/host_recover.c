@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -83,6 +82,18 @@ static bool recover_save(struct cli *x, const char *path)
     return is_saved;
 }
 
+/* Prints the verdict, or exits with the refusal. */
+static void recover_ask(struct cli *x, const struct host_node *h,
+                        struct member_request *rq)
+{
+    const char *verdict;
+    int status = host_ask(x, h, rq, &verdict);
+    if (status) {
+        cli_exit(status, "%s", verdict);
+    }
+    fputs(verdict, stdout);
+}
+
 /* The node may be one that cannot serve clients. Its next start keeps the old
  * files in any case. */
 static void recover_join(struct cli *x)
@@ -91,7 +102,10 @@ static void recover_join(struct cli *x)
     char time_text[TEXT_STAMP_SIZE];
     host_find_process(x, &h);
     host_find_endpoint(x, &h);
-    if (!pflag_bool(&x->flags, "yes")) {
+    struct member_request rq = {.kind = MEMBER_JOIN,
+                                .is_confirmed = pflag_bool(&x->flags, "yes")};
+    if (!rq.is_confirmed) {
+        recover_ask(x, &h, &rq);
         printf(
             "This node will abandon its own cluster and join the cluster of "
             "the other hosts.\nIts data will be saved in %s first.\nNothing "
@@ -109,10 +123,7 @@ static void recover_join(struct cli *x)
                "%s/member.removed-<time>.\n",
                cli_error_text(x->client, &x->flags.arena), h.data_dir);
     }
-    host_put(x, &h, "yields", slice_str("by command\n"));
-    if (kill(h.process, SIGTERM) != 0) {
-        cli_exit(CLI_EXIT_IO, "%s: %s", h.data_dir, strerror(errno));
-    }
+    recover_ask(x, &h, &rq);
     puts(
         "The node is restarting and will join the cluster of the other hosts.");
 }
@@ -121,7 +132,6 @@ void host_run_recover(struct cli *x, int argc, char **argv)
 {
     struct host_node h;
     struct member_request rq = {.kind = MEMBER_RECOVER};
-    const char *verdict;
     if (argc) {
         cli_refuse_usage(
             x,
@@ -136,11 +146,7 @@ void host_run_recover(struct cli *x, int argc, char **argv)
     snprintf(rq.lost, sizeof rq.lost, "%s", pflag_text(&x->flags, "lost"));
     host_find_process(x, &h);
     recover_find_serving(x, &h, &rq);
-    int status = host_ask(x, &h, &rq, &verdict);
-    if (status) {
-        cli_exit(status, "%s", verdict);
-    }
-    fputs(verdict, stdout);
+    recover_ask(x, &h, &rq);
     if (rq.is_confirmed) {
         puts("The node is restarting. Nodes without data will join "
              "automatically.");

@@ -1,15 +1,15 @@
 /* Requests the replacement of this member at a start that finds the log damaged
- * or lost; see replace.h. */
+ * or lost; see repair/replace.h. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/err.h"
+#include "base/file.h"
 #include "base/log.h"
-#include "boot.h"
+#include "internal.h"
 #include "server/aside/aside.h"
 #include "server/member/state.h"
-#include "server/repair/repair.h"
 #include "server/repair/replace.h"
 #include "server/store/store.h"
 
@@ -36,6 +36,27 @@ struct replace_attempt {
     uint64_t next_log_ms;
     uint32_t round_count; /* each round tries the next URL of a member */
 };
+
+int replacement_write_members(const struct node *n, const struct members *ms)
+{
+    struct buf json = BUF_INIT(1 << 20);
+    members_to_json(ms, &json);
+    int number = file_put(n->paths.member_list, buf_slice(&json));
+    buf_release(&json);
+    return number ? boot_refuse("cannot write the member list",
+                                n->paths.member_list, strerror(number))
+                  : 0;
+}
+
+int replacement_note_added(struct node *n, const struct members *ms,
+                           uint64_t id)
+{
+    int err = replacement_write_members(n, ms);
+    n->state.member_id = id;
+    n->state.superseded_term = id == n->id ? n->state.superseded_term : 0;
+    n->state.cluster_id = id == n->id ? n->cluster_id : ms->cluster_id;
+    return err ? err : node_state_enter(n, LIFECYCLE_ADDED);
+}
 
 static const struct member *boot_replace_find_new(const struct members *ms,
                                                   const struct member *old)

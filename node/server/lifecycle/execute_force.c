@@ -11,7 +11,7 @@
 #include "base/err.h"
 #include "base/log.h"
 #include "base/revision_clock.h"
-#include "boot.h"
+#include "internal.h"
 #include "proto/proto.h"
 #include "server/history/history.h"
 #include "server/member/state.h"

@@ -1,54 +1,21 @@
-/* Executes the steps of lifecycle_decide(), from the start of the process until
- * the member has a replica. */
+/* Decides and executes, from the start of the process until the member has a
+ * replica. */
+#include <assert.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/err.h"
 #include "base/log.h"
-#include "boot.h"
+#include "internal.h"
 #include "server/aside/aside.h"
 #include "server/history/history.h"
 #include "server/member/state.h"
 #include "server/neighbours/neighbours.h"
 #include "server/process/restart.h"
-#include "server/repair/replace.h"
-
-static const char *const step_names[] = {
-    [LIFECYCLE_SET_ASIDE] = "set-aside",
-    [LIFECYCLE_FORM] = "form",
-    [LIFECYCLE_CREATE_LOG] = "create-log",
-    [LIFECYCLE_OPEN_LOG] = "open-log",
-    [LIFECYCLE_MARK_OUTDATED] = "mark-outdated",
-    [LIFECYCLE_REPLACE] = "replace",
-    [LIFECYCLE_BEGIN_LOG] = "begin-log",
-    [LIFECYCLE_OPEN_STORE] = "open-store",
-    [LIFECYCLE_RESUME] = "resume",
-    [LIFECYCLE_FORCE] = "force",
-    [LIFECYCLE_SERVE] = "serve",
-    [LIFECYCLE_REFUSE_LEFT_BEHIND] = "refuse-left-behind",
-    [LIFECYCLE_REFUSE_SALVAGED] = "refuse-salvaged",
-    [LIFECYCLE_REFUSE_LOG] = "refuse-log",
-};
-
-struct start {
-    struct node *node;
-    boot_get_callbacks *get_callbacks;
-    struct lifecycle_facts facts;
-    struct boot_log log;
-    struct members first_members; /* see boot_form() */
-    bool had_log; /* the log was not created by LIFECYCLE_CREATE_LOG */
-};
-
-bool boot_is_automatic(const struct node *n)
-{
-    return strcmp(n->config->initial_cluster_state, "auto") == 0 &&
-           !n->config->force_new_cluster;
-}
 
 /* Reads the state, and looks which files the data directory has. */
-static int start_look(struct start *s)
+static int start_look(struct node *n, struct execute_start *s)
 {
-    struct node *n = s->node;
     int has_log = wal_exists(n->paths.wal);
     n->state = (struct lifecycle){0};
     /* First, because its error names the directory's owner. */
@@ -59,11 +26,11 @@ static int start_look(struct start *s)
     }
     err = err ? err : node_state_load(n);
     n->config->force_new_cluster |= n->state.recovers;
-    s->facts = (struct lifecycle_facts){
+    s->facts = (struct member_start){
         .is_automatic = boot_is_automatic(n),
         .forces = n->config->force_new_cluster,
         .has_store_file = access(n->paths.store, F_OK) == 0,
-        .log = has_log ? LIFECYCLE_LOG_UNREAD : LIFECYCLE_LOG_ABSENT,
+        .log = has_log ? MEMBER_LOG_UNREAD : MEMBER_LOG_ABSENT,
     };
     /* A store received from another member may be older than the flushes that
      * the log records, so keep more entries. */
@@ -77,63 +44,63 @@ static int start_look(struct start *s)
 }
 
 /* Modules keep parts of a store that was open, so the process begins again. */
-static _Noreturn void start_again(void)
+_Noreturn void execute_start_again(void)
 {
     log_flush(LOG_FLUSH_MS);
     restart_now();
 }
 
-static int start_set_aside(struct start *s)
+static int start_set_aside(struct node *n, struct execute_start *s)
 {
-    struct node *n = s->node;
     node_storage_close(n);
     int err =
         n->state.phase == LIFECYCLE_REMOVED ? node_aside_record_store(n) : 0;
     err = err ? err : node_aside_keep_replaced(n);
     err =
         err ? err
-            : boot_set_aside(
+            : node_aside_directory(
                   n,
                   n->state.phase == LIFECYCLE_REMOVED
                       ? "this node was removed from the cluster; its old data "
                         "has been moved aside"
                       : "this node is leaving its own cluster to join another "
                         "host's cluster; its data has been moved aside");
-    if (err == 0 && s->facts.is_store_open) {
-        start_again();
+    if (err == 0 && s->facts.store == MEMBER_FILE_OPEN) {
+        execute_start_again();
     }
-    return err ? err : start_look(s);
+    return err ? err : start_look(n, s);
 }
 
-static int start_form(struct start *s)
+static int start_create_log(struct node *n, struct execute_start *s)
 {
-    int err = boot_form(s->node, &s->first_members);
-    s->facts.is_bootstrap_member = s->node->state.phase != LIFECYCLE_ADDED;
-    return err;
-}
-
-static int start_create_log(struct start *s)
-{
-    struct node *n = s->node;
     if (!s->facts.is_bootstrap_member && !s->facts.has_store_file) {
         /* The state may be that of data which an operator has deleted. */
         n->state = (struct lifecycle){0};
         unlink(n->paths.state);
     }
-    s->facts.log = LIFECYCLE_LOG_OPEN;
+    s->facts.log = MEMBER_LOG_OPEN;
     int err = boot_create_log(n, &s->first_members, &s->log);
     members_release(&s->first_members);
     return err;
 }
 
-static int start_open_log(struct start *s)
+static int start_open_log(struct node *n, struct execute_start *s)
 {
-    struct node *n = s->node;
     s->had_log = true;
     int err = boot_open_log(n, &s->log);
+    /* The log of a member that joins is empty until the leader fills it. */
+    if (err == 0 && boot_log_is_empty(&s->log) && !boot_is_joining(n) &&
+        n->state.phase == LIFECYCLE_NORMAL) {
+        err = boot_finish_first_start(n, &s->log);
+        if (err == ERR_MISMATCH) {
+            s->facts.log = MEMBER_LOG_UNFINISHED;
+            s->facts.is_log_empty = true;
+            return 0;
+        }
+    }
     s->facts.log_member_id = n->id;
     s->facts.is_log_empty = boot_log_is_empty(&s->log);
-    s->facts.log = err ? LIFECYCLE_LOG_DAMAGED : LIFECYCLE_LOG_OPEN;
+    s->facts.log = err ? MEMBER_LOG_DAMAGED : MEMBER_LOG_OPEN;
     /* A crash while the old log was moved aside may have left a part of it. */
     bool is_damaged = err == ERR_CORRUPT || (err == ERR_NOT_FOUND &&
                                              n->state.phase == LIFECYCLE_ADDED);
@@ -144,46 +111,58 @@ static int start_open_log(struct start *s)
                        wal_error_text());
 }
 
-static int start_replace(struct start *s)
+static int start_drop_log(struct node *n)
 {
-    struct node *n = s->node;
+    log_warn("the first start was interrupted, and the host list has changed "
+             "since then; starting over",
+             LOG_STR("path", n->paths.wal));
+    node_storage_close(n);
+    int err = node_aside_move(n, false);
+    if (err == 0) {
+        node_aside_delete_log(n);
+        execute_start_again();
+    }
+    return err;
+}
+
+static int start_replace(struct node *n, struct execute_start *s)
+{
     int err = boot_replace(
-        n, s->facts.log == LIFECYCLE_LOG_DAMAGED
+        n, s->facts.log == MEMBER_LOG_DAMAGED
                ? wal_error_text()
                : "it is missing entries that this member has acknowledged");
     s->facts.is_irreplaceable = err == ERR_NOT_FOUND;
     return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-static int start_begin_log(struct start *s)
+static int start_begin_log(struct node *n, struct execute_start *s)
 {
-    if (s->facts.log == LIFECYCLE_LOG_ABSENT) {
-        node_log_settings(s->node, true);
+    if (s->facts.log == MEMBER_LOG_ABSENT) {
+        node_log_settings(n, true);
     }
     boot_log_clear(&s->log);
     if (s->facts.is_automatic) {
         /* Hosts that were cloned while they waited have the same number.
          * boot_leave_bootstrap_members() draws a new one. */
-        s->node->state.volume = 0;
+        n->state.volume = 0;
     }
     s->had_log = true;
-    s->facts.log = LIFECYCLE_LOG_OPEN;
-    return boot_replace_log(s->node);
+    s->facts.log = MEMBER_LOG_OPEN;
+    return boot_replace_log(n);
 }
 
-static int start_open_store(struct start *s)
+static int start_open_store(struct node *n, struct execute_start *s)
 {
-    struct node *n = s->node;
-    int err = boot_open_store(n, s->had_log, &s->log);
+    int err = execute_open_store(n, s->had_log, &s->log);
     if (err) {
         return err;
     }
     n->host.last_write_index = boot_log_last_write(&s->log);
-    s->facts.is_store_open = true;
+    s->facts.store = MEMBER_FILE_OPEN;
     s->facts.was_written = node_was_written(n);
     /* Without syncs a power failure may cut the log anywhere. */
     if (boot_log_is_short(&s->log, n) && !n->config->unsafe_no_fsync) {
-        s->facts.log = LIFECYCLE_LOG_SHORT;
+        s->facts.log = MEMBER_LOG_SHORT;
         s->facts.is_irreplaceable = n->members.count <= 1;
     }
     return 0;
@@ -197,16 +176,16 @@ static int start_mark_outdated(struct node *n)
               LOG_UINT("store-index", mvcc_durable_index(n->store.mvcc)));
     int err = node_state_enter(n, LIFECYCLE_OUTDATED);
     if (err == 0) {
-        start_again();
+        execute_start_again();
     }
     return err;
 }
 
-static int start_force(struct start *s)
+static int start_force(struct node *n, struct execute_start *s)
 {
     s->facts.forces = false;
-    s->facts.log = LIFECYCLE_LOG_OPEN;
-    int err = boot_force_new(s->node, &s->log);
+    s->facts.log = MEMBER_LOG_OPEN;
+    int err = boot_force_new(n, &s->log);
     if (err == 0) {
         restart_note_forced();
     }
@@ -224,14 +203,16 @@ static int start_resume(struct node *n)
                             is_learner ? LIFECYCLE_LEARNER : LIFECYCLE_NORMAL);
 }
 
-static int start_refuse_log(const struct start *s)
+static int start_refuse_log(const struct node *n, const struct execute_start *s)
 {
-    const struct node *n = s->node;
-    if (s->facts.log == LIFECYCLE_LOG_DAMAGED) {
+    if (s->facts.log == MEMBER_LOG_DAMAGED) {
         return boot_refuse("cannot open the write-ahead log", n->paths.wal,
                            wal_error_text());
     }
-    if (s->facts.log == LIFECYCLE_LOG_SHORT) {
+    if (s->facts.log == MEMBER_LOG_UNFINISHED) {
+        return boot_refuse_first_start(n);
+    }
+    if (s->facts.log == MEMBER_LOG_SHORT) {
         return boot_refuse(
             "the write-ahead log is behind the store, so it has lost "
             "acknowledged writes",
@@ -247,38 +228,51 @@ static int start_refuse_log(const struct start *s)
         "data directory");
 }
 
-static int start_execute(struct start *s, enum lifecycle_step step)
+static int start_execute(struct node *n, struct execute_start *s,
+                         struct member_decision *d,
+                         boot_get_callbacks *get_callbacks)
 {
-    struct node *n = s->node;
-    switch (step) {
-    case LIFECYCLE_SET_ASIDE:
-        return start_set_aside(s);
-    case LIFECYCLE_FORM:
-        return start_form(s);
-    case LIFECYCLE_CREATE_LOG:
-        return start_create_log(s);
-    case LIFECYCLE_OPEN_LOG:
-        return start_open_log(s);
-    case LIFECYCLE_MARK_OUTDATED:
+    switch (d->action) {
+    case MEMBER_SET_ASIDE:
+        return start_set_aside(n, s);
+    case MEMBER_ASK_HOSTS:
+        return execute_ask_hosts(n, s);
+    case MEMBER_FORM:
+        return execute_form(n, s, &d->formation);
+    case MEMBER_CREATE_LOG:
+        return start_create_log(n, s);
+    case MEMBER_OPEN_LOG:
+        return start_open_log(n, s);
+    case MEMBER_DROP_LOG:
+        return start_drop_log(n);
+    case MEMBER_MARK_OUTDATED:
         return start_mark_outdated(n);
-    case LIFECYCLE_REPLACE:
-        return start_replace(s);
-    case LIFECYCLE_BEGIN_LOG:
-        return start_begin_log(s);
-    case LIFECYCLE_OPEN_STORE:
-        return start_open_store(s);
-    case LIFECYCLE_RESUME:
+    case MEMBER_REPLACE:
+        return start_replace(n, s);
+    case MEMBER_BEGIN_LOG:
+        return start_begin_log(n, s);
+    case MEMBER_CHECK_STORE:
+        return execute_check_store(n, s->had_log, &s->log, &s->facts);
+    case MEMBER_REBUILD_STORE:
+    case MEMBER_REQUEST_STORE:
+    case MEMBER_PUT_STORE_BACK:
+        execute_without_store(n, d->action, &s->log);
+        s->facts.store = MEMBER_FILE_READY;
+        return 0;
+    case MEMBER_OPEN_STORE:
+        return start_open_store(n, s);
+    case MEMBER_RESUME:
         return start_resume(n);
-    case LIFECYCLE_FORCE:
-        return start_force(s);
-    case LIFECYCLE_SERVE:
+    case MEMBER_BEGIN_HISTORY:
+        return start_force(n, s);
+    case MEMBER_SERVE:
         log_info(s->had_log ? "restarting local member"
                             : "starting local member",
                  LOG_ID("local-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
         int err = s->facts.is_automatic ? boot_leave_bootstrap_members(n) : 0;
-        return err ? err : boot_start_replica(n, &s->log, s->get_callbacks);
-    case LIFECYCLE_REFUSE_LEFT_BEHIND:
+        return err ? err : boot_start_replica(n, &s->log, get_callbacks);
+    case MEMBER_FAIL_LEFT_BEHIND:
         return boot_refuse(
             "the member has been permanently removed from the cluster, which "
             "has continued without it",
@@ -286,7 +280,7 @@ static int start_execute(struct start *s, enum lifecycle_step step)
             "start with --initial-cluster-state=auto to rejoin, or move the "
             "data elsewhere and add the member again; to continue with this "
             "data instead, start once with --force-new-cluster");
-    case LIFECYCLE_REFUSE_SALVAGED:
+    case MEMBER_FAIL_SALVAGED:
         return boot_refuse(
             "store repair has lost records, so this member cannot rejoin its "
             "cluster with this data",
@@ -294,28 +288,33 @@ static int start_execute(struct start *s, enum lifecycle_step step)
             "if another member has an intact store, start on the original data "
             "directory or an empty one; otherwise, stop all members and start "
             "this one once with --force-new-cluster");
-    case LIFECYCLE_REFUSE_LOG:
-        break;
+    default:
+        assert(d->action == MEMBER_FAIL_LOG);
+        return start_refuse_log(n, s);
     }
-    return start_refuse_log(s);
 }
 
 int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
 {
-    struct start s = {.node = n, .get_callbacks = get_callbacks};
+    struct execute_start s = {0};
     n->host.process = node_random();
     int err = boot_check_not_etcd(n);
-    err = err ? err : start_look(&s);
+    err = err ? err : start_look(n, &s);
     if (err == 0 && !s.facts.is_automatic && !s.facts.has_store_file &&
-        s.facts.log == LIFECYCLE_LOG_ABSENT && !boot_is_joining(n)) {
+        s.facts.log == MEMBER_LOG_ABSENT && !boot_is_joining(n)) {
         err = boot_check_no_restore();
     }
+    execute_listen(n);
     while (err == 0 && n->replica == NULL) {
-        enum lifecycle_step step = lifecycle_decide(&n->state, &s.facts);
-        log_debug("next startup step", LOG_STR("step", step_names[step]),
-                  LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
-        err = start_execute(&s, step);
+        struct member_decision d;
+        member_decide(
+            &(struct member_view){.state = &n->state, .start = &s.facts}, &d);
+        if (d.action != MEMBER_ASK_HOSTS && d.action != MEMBER_FORM) {
+            execute_end_form(n, &s);
+        }
+        err = start_execute(n, &s, &d, get_callbacks);
     }
+    execute_end_form(n, &s);
     boot_log_release(&s.log);
     if (err == 0) {
         node_history_start(n);
