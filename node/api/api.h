@@ -68,8 +68,8 @@ struct api_callbacks {
      * until they have arrived. May be NULL. */
     uint64_t (*peer_entry_memory)(void *ctx, uint64_t *refresh);
     /* Whether this member's quota speaks for the cluster. ERR_MISMATCH: at
-     * least half of the voters have a larger one; ERR_AGAIN: not known yet. May
-     * be NULL. */
+     * least half of the voters have a larger one or are silent; ERR_AGAIN: not
+     * known yet. May be NULL. */
     int (*check_quota)(void *ctx);
     /* grpc_server_busy_part(). May be NULL. */
     double (*busy_part)(void *ctx);

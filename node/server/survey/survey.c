@@ -346,8 +346,8 @@ uint64_t node_survey_entry_memory(void *ctx, uint64_t *refresh)
     return least;
 }
 
-/* Only voters that respond are counted. One that does not report its quota, as
- * etcd, is taken to have the same. */
+/* A silent voter may have a larger quota. One that responds without reporting
+ * its quota, as etcd does, is taken to have the same. */
 int node_survey_check_quota(void *ctx)
 {
     struct node *n = ctx;
@@ -359,17 +359,19 @@ int node_survey_check_quota(void *ctx)
     survey_poll(n);
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct survey_peer *p = survey_find(n->survey, ms->list[i].id);
-        if (ms->list[i].is_learner || (p && !survey_is_reachable(p))) {
+        bool is_silent = p && !survey_is_reachable(p);
+        if (ms->list[i].is_learner) {
             continue;
         }
-        if (p && !p->is_identified) {
+        if (p && !is_silent && !p->is_identified) {
             return ERR_AGAIN;
         }
         const Pbf__Space *store = p && p->report ? p->report->store : NULL;
         voter_count++;
         larger_count +=
-            store && (store->limit_bytes == 0 ||
-                      store->limit_bytes > config_quota_bytes(n->config));
+            is_silent ||
+            (store && (store->limit_bytes == 0 ||
+                       store->limit_bytes > config_quota_bytes(n->config)));
     }
     return larger_count * 2 >= voter_count ? ERR_MISMATCH : 0;
 }

@@ -88,6 +88,9 @@ static void smaller_quota_does_not_speak_for_the_cluster(void **state)
     assert_int_equal(node_survey_check_quota(&n), 0);
     store.limit_bytes = 64;
     assert_int_equal(node_survey_check_quota(&n), ERR_MISMATCH);
+    survey.peers[0]->report = NULL;
+    survey.peers[0]->has_failed = true;
+    assert_int_equal(node_survey_check_quota(&n), ERR_MISMATCH);
 }
 
 int main(void)
