@@ -68,11 +68,12 @@ replica_witness_change(const struct replica *r, const struct member_change *c)
     uint32_t voters = 0, silent = 0;
     struct witness_change w = {.changes_voters = c->type == RAFT_CONF_ADD_NODE};
     for (uint32_t i = 0; i < count; i++) {
-        bool is_removed = all[i].id == c->member.id && !all[i].is_learner &&
-                          c->type == RAFT_CONF_REMOVE_NODE;
+        bool is_voter = all[i].id == c->member.id && !all[i].is_learner;
+        bool is_removed = is_voter && c->type == RAFT_CONF_REMOVE_NODE;
         voters += !all[i].is_learner;
         silent += !all[i].is_learner && all[i].is_silent;
-        w.changes_voters |= is_removed;
+        /* The promotion of a voter is rejected when it is applied. */
+        w.changes_voters = is_voter ? is_removed : w.changes_voters;
         w.removes_silent_voter |= is_removed && all[i].is_silent;
     }
     w.has_silent_voter = silent > 0;
