@@ -122,7 +122,12 @@ MODEL_FAULTS ?= 2
 MODEL_COMMANDS ?= 2
 $(BUILD)/member_model: $(patsubst %.c,$(BUILD)/bug/%.o,$(wildcard tests/member/*.c)) $(call archives,bug,member)
 	$(call link,bug,$(NODE_LIBS))
-member-model: $(BUILD)/member_model
+# Each file in tests/member/rules is a search of its own. REPLACES(name) in it replaces a function.
+MEMBER_RULES := $(patsubst tests/member/rules/%.c,$(BUILD)/member_rules/%,$(filter-out %/driver.c,$(wildcard tests/member/rules/*.c)))
+$(MEMBER_RULES): private WRAPPED = $(shell sed -n 's/^REPLACES(\(.*\));$$/\1/p' tests/member/rules/$(@F).c)
+$(MEMBER_RULES): $(BUILD)/member_rules/%: $(addprefix $(BUILD)/bug/tests/member/rules/,%.o driver.o) $(call node_parts,bug,all) $(BUILD)/bug/librestore.a
+	$(call link,bug,$(NODE_LIBS))
+member-model: $(BUILD)/member_model $(MEMBER_RULES)
 	@tests/member/run.sh $(BUILD) $(HOSTS) $(MODEL_FAULTS) $(MODEL_COMMANDS)
 # Raft alone with a witness: a unit test without the sanitizers, with the injectable bugs. cmocka has no static library.
 $(BUILD)/witness_runs: private LDFLAGS_bug :=
@@ -217,7 +222,7 @@ FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 # All programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
+gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(MEMBER_RULES) $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
 proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy

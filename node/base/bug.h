@@ -57,6 +57,15 @@
     X(MEMBER_SOURCE_ASSUMED) /* takes any peer for the source of a store */ \
     X(MEMBER_IDENTITY_IGNORED) /* joins whatever its name and token */ \
     X(MEMBER_EVEN_LIST_REFUSED) /* an even number of hosts prevents repairs */ \
+    /* For these, the second word names the search in tests/member/rules. */ \
+    X(MEMBER_PROMOTION_UNCONFIRMED) /* trusts what a learner once had */    \
+    X(MEMBER_STOP_UNPROBED) /* counts a voter without a new sync */         \
+    X(MEMBER_QUOTA_UNCHECKED) /* joins although the store does not fit */   \
+    X(MEMBER_QUOTA_SHARED) /* one member's quota raises the alarm */        \
+    X(MEMBER_PLAINTEXT_PUBLISHED) /* publishes a stale http:// URL */       \
+    X(MEMBER_PLAINTEXT_SHARED) /* any http:// URL opens all peer ports */   \
+    X(MEMBER_PLAINTEXT_AWAITED) /* awaits TLS on members that are down */   \
+    X(MEMBER_RESTORE_FORGOTTEN) /* moves a restored store without its state */ \
     /* The simulator of tests/life has to find those that begin with LIFE_. */ \
     X(LIFE_HISTORY_IGNORED) /* exchanges messages with another history */   \
     X(LIFE_CONTRADICTION_IGNORED) /* follows a contradicting leader */      \

@@ -11,6 +11,7 @@
  * and the request only fails. Long reads then must not keep many of those pages
  * from being reused.
  */
+#include "base/bug.h"
 #include "internal.h"
 
 enum { GROWING_MS = 60000 }; /* the file counts as growing for so long */
@@ -36,7 +37,7 @@ static void raise_alarm(struct api *a)
     const struct api_callbacks *callbacks = &a->config.callbacks;
     int err =
         callbacks->check_quota ? callbacks->check_quota(callbacks->ctx) : 0;
-    if (err) {
+    if (err && !HAS_BUG(MEMBER_QUOTA_SHARED)) {
         a->calls->has_exceeded_quota = err == ERR_AGAIN; /* at the next tick */
         return;
     }

@@ -4,6 +4,7 @@
  * here only if it has synced an entry that is newer than the first request, and
  * the witness only if it has been checked since then.
  */
+#include "base/bug.h"
 #include "base/minmax.h"
 #include "internal.h"
 
@@ -73,6 +74,7 @@ Pbf__StopVerdict *findings_judge_stop(const struct survey_view *v,
         EACH_MEMBER(m, v) {
             const Pbf__Member *row = list->members[m - v->members];
             if (!m->is_learner && row->is_healthy &&
+                !HAS_BUG(MEMBER_STOP_UNPROBED) &&
                 !findings_has_synced(v, m, it->probe_index, check->waited_ms)) {
                 spare--;
                 it->reasons[it->n_reasons++] = arena_printf(

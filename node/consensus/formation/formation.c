@@ -565,6 +565,7 @@ bool formation_fits_quota(uint64_t quota_bytes, uint64_t store_bytes,
 {
     /* A cluster that is full by its own quota still has to be repaired. */
     if (quota_bytes == 0 || store_bytes < quota_bytes ||
+        HAS_BUG(MEMBER_QUOTA_UNCHECKED) ||
         (their_quota_bytes && their_quota_bytes <= quota_bytes)) {
         return true;
     }

@@ -5,6 +5,7 @@
  * than they had before. Any entry counts, so that a learner need not finish a
  * backlog first.
  */
+#include "base/bug.h"
 #include "base/err.h"
 #include "internal.h"
 
@@ -55,7 +56,7 @@ static int replica_promotion_judge(const struct replica *r,
     if (learner == NULL) {
         return ERR_NOT_FOUND;
     }
-    if (!learner->is_learner) {
+    if (!learner->is_learner || HAS_BUG(MEMBER_PROMOTION_UNCONFIRMED)) {
         return 0; /* The change is rejected when it is applied. */
     }
     /* A witness is removed first, which needs all voters: see change_gate.c. */

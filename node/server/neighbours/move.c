@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/address.h"
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "neighbours.h"
@@ -115,7 +116,8 @@ static void move_on_probe(void *ctx, int err, int status,
         node_fetch(n, &url, "GET", "/version", NULL, (struct slice){NULL, 0},
                    REQUEST_TIMEOUT_MS, move_on_probe, p);
         return;
-    } else if (m && (err == 0 || node_connected_ms(n, m->id))) {
+    } else if (m && (err == 0 || node_connected_ms(n, m->id) ||
+                     HAS_BUG(MEMBER_PLAINTEXT_AWAITED))) {
         n->host.move.poll.plain_count++;
         if (move_may_log(n)) {
             log_warn("the peer port accepts plaintext until all running "

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/address.h"
+#include "base/bug.h"
 #include "base/text.h"
 #include "findings/findings.h"
 #include "server/member/node.h"
@@ -72,11 +73,12 @@ bool plaintext_is_accepted(const struct config *c, const struct members *ms,
                            uint64_t id, bool is_rollback)
 {
     bool is_accepted = is_rollback;
+    bool follows = c->peer_allow_plaintext || HAS_BUG(MEMBER_PLAINTEXT_SHARED);
     for (uint32_t i = 0; i < ms->count; i++) {
         const struct member *m = &ms->list[i];
         /* The URL of a member that has never started may be a typo. */
-        is_accepted |= plaintext_is_listed(m) &&
-                       (m->id == id || (c->peer_allow_plaintext && m->name[0]));
+        is_accepted |=
+            plaintext_is_listed(m) && (m->id == id || (follows && m->name[0]));
     }
     return is_accepted && !c->member_cert_auth;
 }
@@ -97,7 +99,8 @@ struct member plaintext_choose_urls(const struct config *c,
                                     const struct member *self)
 {
     const struct url_list *own = &c->initial_advertise_peer_urls;
-    bool may_publish = plaintext_may_publish(c, self);
+    bool may_publish =
+        plaintext_may_publish(c, self) || HAS_BUG(MEMBER_PLAINTEXT_PUBLISHED);
     struct member m = {.peer_urls = mem_alloc(own->count * sizeof(char *))};
     for (uint32_t i = 0; i < own->count; i++) {
         if (may_publish || !plaintext_has_http(&own->urls[i], 1)) {

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/bug.h"
 #include "base/err.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -219,7 +220,10 @@ static int replace_files(struct place *p, const char *aside)
         err = restore_place_move_all(p->part_log, p->log, is_not_dot);
     }
     /* Beside a restored store are the files that begin its new history. */
-    err = err ? err : restore_place_move_all(p->part, p->member, is_not_dot);
+    err = err ? err
+          : HAS_BUG(MEMBER_RESTORE_FORGOTTEN)
+              ? move_in(p->part, p->member, "store.mdb")
+              : restore_place_move_all(p->part, p->member, is_not_dot);
     if (err == 0) {
         place_abandon(p); /* the temporary directories are empty now */
         unlink(p->new);
