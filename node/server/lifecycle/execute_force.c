@@ -18,16 +18,15 @@
 #include "server/membership/membership.h"
 #include "server/store/store.h"
 
-static int boot_force_fail(const struct node *n, const char *what,
-                           const char *why)
+static int force_fail(const struct node *n, const char *what, const char *why)
 {
     log_error("bootstrap failed", LOG_STR("error", what),
               LOG_ID("local-member-id", n->id), LOG_STR("what-to-do", why));
     return ERR_INVALID;
 }
 
-static bool boot_force_is_own_removal(const struct node *n,
-                                      const struct raft_entry *e)
+static bool force_is_own_removal(const struct node *n,
+                                 const struct raft_entry *e)
 {
     struct member_change c;
     if (e->type == RAFT_ENTRY_NORMAL || node_conf_decode(e, &c) != 0) {
@@ -40,14 +39,13 @@ static bool boot_force_is_own_removal(const struct node *n,
 
 /* Empties the entries after `commit` that would remove this member. Returns the
  * position of the first one in log->entries, or log->count. */
-static uint64_t boot_force_cancel_removals(const struct node *n,
-                                           struct boot_log *log,
-                                           uint64_t commit)
+static uint64_t force_cancel_removals(const struct node *n,
+                                      struct boot_log *log, uint64_t commit)
 {
     uint64_t first = log->count;
     for (uint64_t i = log->count; i-- > log->first;) {
         struct raft_entry *e = &log->entries[i];
-        if (e->index > commit && boot_force_is_own_removal(n, e)) {
+        if (e->index > commit && force_is_own_removal(n, e)) {
             log->bytes -= e->data->size;
             bytes_unref(e->data);
             *e = (struct raft_entry){.term = e->term, .index = e->index};
@@ -58,9 +56,8 @@ static uint64_t boot_force_cancel_removals(const struct node *n,
 }
 
 /* The members after all entries of the log have been applied. */
-static int boot_force_final_members(const struct node *n,
-                                    const struct boot_log *log,
-                                    struct members *ret)
+static int force_final_members(const struct node *n, const struct boot_log *log,
+                               struct members *ret)
 {
     struct members ms = {.cluster_id = n->cluster_id,
                          .witness = n->members.witness};
@@ -91,9 +88,8 @@ static int boot_force_final_members(const struct node *n,
 }
 
 /* Takes over `data`. */
-static int boot_force_append_entry(struct node *n, struct boot_log *log,
-                                   enum raft_entry_type type,
-                                   struct bytes *data)
+static int force_append_entry(struct node *n, struct boot_log *log,
+                              enum raft_entry_type type, struct bytes *data)
 {
     struct raft_restore now;
     int err = boot_log_restore(log, n, &now);
@@ -107,18 +103,18 @@ static int boot_force_append_entry(struct node *n, struct boot_log *log,
     return err;
 }
 
-static int boot_force_append(struct node *n, struct boot_log *log, int type,
-                             uint64_t id, struct slice context)
+static int force_append(struct node *n, struct boot_log *log, int type,
+                        uint64_t id, struct slice context)
 {
-    return boot_force_append_entry(n, log, RAFT_ENTRY_CONF_CHANGE,
-                                   proto_conf_change(0, type, id, context));
+    return force_append_entry(n, log, RAFT_ENTRY_CONF_CHANGE,
+                              proto_conf_change(0, type, id, context));
 }
 
 /* The removed members may have other entries at the following indexes. A
  * standby may also have missed many elections, and Patroni ignores a member
  * whose term is lower than one that it has seen. */
-static int boot_force_begin_epoch(struct node *n, struct boot_log *log,
-                                  bool is_standby, uint64_t recovered_from)
+static int force_begin_epoch(struct node *n, struct boot_log *log,
+                             bool is_standby, uint64_t recovered_from)
 {
     enum { STANDBY_SKIPPED_TERMS = 10000 };
     uint64_t term = log->hard.term > n->state.superseded_term
@@ -127,14 +123,13 @@ static int boot_force_begin_epoch(struct node *n, struct boot_log *log,
     log->hard.term = term + 1 + (is_standby ? STANDBY_SKIPPED_TERMS : 0);
     log->hard.vote = n->id;
     wal_hard_state(n->wal, log->hard.term, log->hard.vote, log->hard.commit);
-    return boot_force_append_entry(
+    return force_append_entry(
         n, log, RAFT_ENTRY_NORMAL,
         epoch_entry_encode(node_random() | 1, recovered_from));
 }
 
 /* The log may have the entries of an earlier recovery that the store lacks. */
-static long long boot_force_skip(const struct node *n,
-                                 const struct boot_log *log)
+static long long force_skip(const struct node *n, const struct boot_log *log)
 {
     int64_t revision = mvcc_revision(n->store.mvcc);
     for (uint64_t i = log->first; i < log->count; i++) {
@@ -152,7 +147,7 @@ static long long boot_force_skip(const struct node *n,
 /* Standbys remain members through cofre-recover, and keep their copies. The
  * flag alone is also used for drills and on salvaged data, which must not
  * replace those copies. */
-static bool boot_force_removes(const struct node *n, const struct member *m)
+static bool force_removes(const struct node *n, const struct member *m)
 {
     bool keeps_standbys = n->state.recovers && !n->state.store_differs;
     return m->id != n->id && !(m->is_standby && keeps_standbys);
@@ -161,38 +156,37 @@ static bool boot_force_removes(const struct node *n, const struct member *m)
 /* The context of the last of the `left` removals: the removed members may have
  * acknowledged entries that this one does not have, so clients may have seen
  * higher revisions. */
-static int boot_force_remove_others(struct node *n, struct boot_log *log,
-                                    const struct members *ms, uint32_t left)
+static int force_remove_others(struct node *n, struct boot_log *log,
+                               const struct members *ms, uint32_t left)
 {
     char json[64];
     snprintf(json, sizeof json, "{\"" MEMBER_CHANGE_RAISE "\":%lld}",
-             boot_force_skip(n, log));
+             force_skip(n, log));
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < ms->count; i++) {
-        if (boot_force_removes(n, &ms->list[i])) {
-            err =
-                boot_force_append(n, log, RAFT_CONF_REMOVE_NODE, ms->list[i].id,
-                                  slice_str(--left ? "" : json));
+        if (force_removes(n, &ms->list[i])) {
+            err = force_append(n, log, RAFT_CONF_REMOVE_NODE, ms->list[i].id,
+                               slice_str(--left ? "" : json));
         }
     }
     return err;
 }
 
-static int boot_force_set(struct node *n, struct boot_log *log,
-                          const struct member *self, const char *key,
-                          const char *value)
+static int force_set(struct node *n, struct boot_log *log,
+                     const struct member *self, const char *key,
+                     const char *value)
 {
     struct buf json = BUF_INIT(1 << 20);
     member_change_setting_json(self, key, value, &json);
-    int err = boot_force_append(n, log, RAFT_CONF_UPDATE_NODE, n->id,
-                                buf_slice(&json));
+    int err =
+        force_append(n, log, RAFT_CONF_UPDATE_NODE, n->id, buf_slice(&json));
     buf_release(&json);
     return err;
 }
 
 /* The state comes before the entries, so that they never belong to the old
  * history; a start after a crash finds the phase, and completes them. */
-static int boot_force_begin_history(struct node *n, const struct members *ms)
+static int force_begin_history(struct node *n, const struct members *ms)
 {
     struct lifecycle *s = &n->state;
     if (s->phase == LIFECYCLE_FORCING) {
@@ -208,12 +202,12 @@ static int boot_force_begin_history(struct node *n, const struct members *ms)
 }
 
 /* The entries from position `changed` on differ from those on disk. */
-static int boot_force_rewrite(struct node *n, struct boot_log *log,
-                              const struct members *ms, uint64_t changed)
+static int force_rewrite(struct node *n, struct boot_log *log,
+                         const struct members *ms, uint64_t changed)
 {
     const struct member *self = members_find(ms, n->id);
     if (self == NULL) {
-        return boot_force_fail(
+        return force_fail(
             n,
             members_is_removed(ms, n->id)
                 ? "this member has been permanently removed from "
@@ -227,7 +221,7 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
                            n->state.phase == LIFECYCLE_SALVAGED ||
                            n->state.phase == LIFECYCLE_OUTDATED ||
                            n->state.phase == LIFECYCLE_REQUESTED;
-    int err = boot_force_begin_history(n, ms);
+    int err = force_begin_history(n, ms);
     for (uint64_t i = changed; err == 0 && i < log->count; i++) {
         const struct raft_entry *e = &log->entries[i];
         wal_entry(n->wal, e->term, e->index, e->type, bytes_slice(e->data));
@@ -240,34 +234,33 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     uint64_t earlier = n->state.followed_from;
     if (err == 0 && earlier &&
         !lineage_is_recovered_from(node_lineage(n), earlier)) {
-        err = boot_force_begin_epoch(n, log, false, earlier);
+        err = force_begin_epoch(n, log, false, earlier);
     }
     err = err ? err
-              : boot_force_begin_epoch(n, log, self->is_standby,
-                                       n->state.history.parent);
+              : force_begin_epoch(n, log, self->is_standby,
+                                  n->state.history.parent);
     if (err == 0 && self->is_learner) {
         /* First, because the cluster must always have a voter. */
         char json[96];
         snprintf(json, sizeof json,
                  "{\"id\":%llu,\"peerURLs\":null,\"isPromote\":true}",
                  (unsigned long long)n->id);
-        err = boot_force_append(n, log, RAFT_CONF_ADD_NODE, n->id,
-                                slice_str(json));
+        err = force_append(n, log, RAFT_CONF_ADD_NODE, n->id, slice_str(json));
     }
     uint32_t removal_count = 0;
     for (uint32_t i = 0; i < ms->count; i++) {
-        removal_count += boot_force_removes(n, &ms->list[i]);
+        removal_count += force_removes(n, &ms->list[i]);
     }
     if (err == 0 && removal_count) {
-        err = boot_force_remove_others(n, log, ms, removal_count);
+        err = force_remove_others(n, log, ms, removal_count);
     } else if (err == 0 &&
                (has_lost_entries || may_lack_writes || ms->count > 1)) {
         char by[24];
-        snprintf(by, sizeof by, "%lld", boot_force_skip(n, log));
-        err = boot_force_set(n, log, self, MEMBER_CHANGE_RAISE, by);
+        snprintf(by, sizeof by, "%lld", force_skip(n, log));
+        err = force_set(n, log, self, MEMBER_CHANGE_RAISE, by);
     }
     if (err == 0 && removal_count == 0 && ms->witness) {
-        err = boot_force_set(n, log, self, MEMBER_CHANGE_WITNESS, "0");
+        err = force_set(n, log, self, MEMBER_CHANGE_WITNESS, "0");
     }
     if (err) {
         return err;
@@ -281,15 +274,14 @@ static int boot_force_rewrite(struct node *n, struct boot_log *log,
     return node_state_enter(n, LIFECYCLE_NORMAL);
 }
 
-int boot_force_new(struct node *n, struct boot_log *log)
+int execute_begin_history(struct node *n, struct boot_log *log)
 {
     struct members ms;
     struct raft_restore now;
     int err = boot_log_restore(log, n, &now);
     if (err) {
-        return boot_force_fail(n,
-                               "the write-ahead log does not match the store",
-                               "restore from a snapshot");
+        return force_fail(n, "the write-ahead log does not match the store",
+                          "restore from a snapshot");
     }
     if (log->hard.term < now.hard.term) {
         log->hard.term = now.hard.term;
@@ -297,10 +289,10 @@ int boot_force_new(struct node *n, struct boot_log *log)
     log_warn("forcing a new cluster with this member as its only voter",
              LOG_ID("local-member-id", n->id),
              LOG_ID("cluster-id", n->cluster_id));
-    uint64_t changed = boot_force_cancel_removals(n, log, now.hard.commit);
-    err = boot_force_final_members(n, log, &ms);
+    uint64_t changed = force_cancel_removals(n, log, now.hard.commit);
+    err = force_final_members(n, log, &ms);
     if (err == 0) {
-        err = boot_force_rewrite(n, log, &ms, changed);
+        err = force_rewrite(n, log, &ms, changed);
     }
     members_release(&ms);
     return err;

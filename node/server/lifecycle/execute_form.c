@@ -80,7 +80,7 @@ void execute_end_form(struct node *n, struct execute_start *s)
             form_unlisten(n);
         }
         form_end(&f->hosts);
-        boot_replace_end(f->replacing);
+        replacement_end(f->replacing);
         free(f->replacing_list);
         free(f->logged);
         free(f);
@@ -150,14 +150,14 @@ static int form_replace(struct execute_form *f,
                  "member",
                  LOG_ID("lost-member-id", n->id),
                  LOG_ID("cluster-id", n->cluster_id));
-        boot_replace_end(f->replacing);
-        f->replacing = boot_replace_begin(
+        replacement_end(f->replacing);
+        f->replacing = replacement_begin(
             n,
             "data directory is empty; this member is waiting to be replaced");
     }
     struct buf why = BUF_INIT(WHY_MAX);
     enum replace_result result =
-        f->replacing ? boot_replace_round(f->replacing) : NOT_SUPPORTED;
+        f->replacing ? replacement_round(f->replacing) : NOT_SUPPORTED;
     if (result == NOT_SUPPORTED &&
         form_remove_member(n, ms, d->old->id, &why) != 0) {
         form_log(f, mem_printf("the cluster did not remove the lost member: %s",

@@ -58,8 +58,8 @@ int replacement_note_added(struct node *n, const struct members *ms,
     return err ? err : node_state_enter(n, LIFECYCLE_ADDED);
 }
 
-static const struct member *boot_replace_find_new(const struct members *ms,
-                                                  const struct member *old)
+static const struct member *replacement_find_new(const struct members *ms,
+                                                 const struct member *old)
 {
     const struct member *m =
         members_find_urls(ms, old->peer_urls, old->peer_url_count);
@@ -68,9 +68,9 @@ static const struct member *boot_replace_find_new(const struct members *ms,
 
 /* Logs why this start waits: a new reason immediately, else every
  * LOG_INTERVAL_MS. */
-static void boot_replace_log_reason(struct replace_attempt *a,
-                                    const struct member *whom,
-                                    struct slice reason)
+static void replacement_log_reason(struct replace_attempt *a,
+                                   const struct member *whom,
+                                   struct slice reason)
 {
     char text[REASON_BYTES];
     uint64_t now = loop_clock_ms(a->node->loop);
@@ -87,13 +87,13 @@ static void boot_replace_log_reason(struct replace_attempt *a,
     }
 }
 
-static enum replace_result boot_replace_read_answer(struct replace_attempt *a,
-                                                    const struct member *whom,
-                                                    int err,
-                                                    struct boot_response *r)
+static enum replace_result replacement_read_answer(struct replace_attempt *a,
+                                                   const struct member *whom,
+                                                   int err,
+                                                   struct boot_response *r)
 {
     if (err == 0 && members_from_json(buf_slice(&r->body), &a->now) == 0) {
-        if (boot_replace_find_new(&a->now, &a->self)) {
+        if (replacement_find_new(&a->now, &a->self)) {
             a->now.cluster_id = r->cluster_id;
             return REPLACED;
         }
@@ -102,13 +102,13 @@ static enum replace_result boot_replace_read_answer(struct replace_attempt *a,
     if (r->status == 404 || r->status == 410) {
         return r->status == 404 ? NOT_SUPPORTED : REMOVED;
     }
-    boot_replace_log_reason(
+    replacement_log_reason(
         a, whom, r->status ? buf_slice(&r->body) : slice_str(err_text(err)));
     return RETRY;
 }
 
-static void boot_replace_note_status(struct replace_attempt *a, int err,
-                                     int status)
+static void replacement_note_status(struct replace_attempt *a, int err,
+                                    int status)
 {
     uint64_t now = loop_clock_ms(a->node->loop);
     if ((status == 0 && err != ERR_REFUSED) || status == REPLACE_UNCERTAIN) {
@@ -123,8 +123,8 @@ static void boot_replace_note_status(struct replace_attempt *a, int err,
 /* A retry adds the member even if the cluster has removed it. So it is sent
  * only when a response was lost, perhaps by an earlier start, since then that
  * request may have removed the member. Otherwise an operator has removed it. */
-static enum replace_result boot_replace_request(struct replace_attempt *a,
-                                                const struct member *whom)
+static enum replace_result replacement_request(struct replace_attempt *a,
+                                               const struct member *whom)
 {
     struct boot_response r;
     if (!a->is_uncertain &&
@@ -136,8 +136,8 @@ static enum replace_result boot_replace_request(struct replace_attempt *a,
                          a->is_uncertain ? NODE_REPLACE_PATH "/again"
                                          : NODE_REPLACE_PATH,
                          a->json, &r);
-    enum replace_result answer = boot_replace_read_answer(a, whom, err, &r);
-    boot_replace_note_status(a, err, r.status);
+    enum replace_result answer = replacement_read_answer(a, whom, err, &r);
+    replacement_note_status(a, err, r.status);
     if (!a->is_uncertain && answer != REPLACED) {
         node_state_enter(a->node, a->before);
     }
@@ -145,7 +145,7 @@ static enum replace_result boot_replace_request(struct replace_attempt *a,
     return answer;
 }
 
-struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
+struct replace_attempt *replacement_begin(struct node *n, const char *waiting)
 {
     struct lifecycle *s = &n->state;
     struct members all;
@@ -188,7 +188,7 @@ struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting)
     return a;
 }
 
-void boot_replace_end(struct replace_attempt *a)
+void replacement_end(struct replace_attempt *a)
 {
     if (a) {
         free(a->json);
@@ -197,7 +197,7 @@ void boot_replace_end(struct replace_attempt *a)
     }
 }
 
-enum replace_result boot_replace_round(struct replace_attempt *a)
+enum replace_result replacement_round(struct replace_attempt *a)
 {
     uint32_t not_supported = 0, count = 0;
     for (uint32_t i = 0; i < a->all.count; i++) {
@@ -205,10 +205,10 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
         if (m->id == a->self.id || m->is_standby || m->peer_url_count == 0) {
             continue;
         }
-        enum replace_result answer = boot_replace_request(a, m);
+        enum replace_result answer = replacement_request(a, m);
         if (answer == REPLACED) {
             int err = replacement_note_added(
-                a->node, &a->now, boot_replace_find_new(&a->now, &a->self)->id);
+                a->node, &a->now, replacement_find_new(&a->now, &a->self)->id);
             members_release(&a->now);
             return err ? NOT_STORED : REPLACED;
         }
@@ -222,11 +222,11 @@ enum replace_result boot_replace_round(struct replace_attempt *a)
     return not_supported == count ? NOT_SUPPORTED : RETRY;
 }
 
-int boot_replace(struct node *n, const char *damage)
+int execute_replace(struct node *n, const char *damage)
 {
     struct replace_attempt *a =
-        boot_replace_begin(n, "the write-ahead log is damaged; this member is "
-                              "waiting to be replaced");
+        replacement_begin(n, "the write-ahead log is damaged; this member is "
+                             "waiting to be replaced");
     if (a == NULL) {
         return ERR_NOT_FOUND;
     }
@@ -236,10 +236,10 @@ int boot_replace(struct node *n, const char *damage)
         LOG_STR("path", n->paths.wal), LOG_ID("local-member-id", n->id),
         LOG_STR("damage", damage));
     enum replace_result answer;
-    while ((answer = boot_replace_round(a)) == RETRY) {
+    while ((answer = replacement_round(a)) == RETRY) {
         boot_pause(n, ROUND_PAUSE_MS);
     }
-    boot_replace_end(a);
+    replacement_end(a);
     if (answer == REMOVED) {
         node_state_enter(n, LIFECYCLE_REMOVED);
         return boot_refuse(
@@ -254,7 +254,7 @@ int boot_replace(struct node *n, const char *damage)
                                      : ERR_INVALID;
 }
 
-int boot_replace_log(struct node *n)
+int execute_begin_log(struct node *n)
 {
     const struct wal_config config = boot_wal_config(n);
     const struct wal_identity who = {n->state.member_id, n->state.cluster_id};

@@ -127,7 +127,7 @@ static int start_drop_log(struct node *n)
 
 static int start_replace(struct node *n, struct execute_start *s)
 {
-    int err = boot_replace(
+    int err = execute_replace(
         n, s->facts.log == MEMBER_LOG_DAMAGED
                ? wal_error_text()
                : "it is missing entries that this member has acknowledged");
@@ -148,7 +148,7 @@ static int start_begin_log(struct node *n, struct execute_start *s)
     }
     s->had_log = true;
     s->facts.log = MEMBER_LOG_OPEN;
-    return boot_replace_log(n);
+    return execute_begin_log(n);
 }
 
 static int start_open_store(struct node *n, struct execute_start *s)
@@ -185,7 +185,7 @@ static int start_force(struct node *n, struct execute_start *s)
 {
     s->facts.forces = false;
     s->facts.log = MEMBER_LOG_OPEN;
-    int err = boot_force_new(n, &s->log);
+    int err = execute_begin_history(n, &s->log);
     if (err == 0) {
         restart_note_forced();
     }

@@ -50,23 +50,23 @@ enum replace_result {
 /* Requests to replace member n->id, whose log is damaged or lost. NULL: no
  * other member is known. `waiting` is a static text for the log. */
 struct replace_attempt;
-struct replace_attempt *boot_replace_begin(struct node *n, const char *waiting);
+struct replace_attempt *replacement_begin(struct node *n, const char *waiting);
 /* Sends one request to each member, until one has made the replacement. */
-enum replace_result boot_replace_round(struct replace_attempt *a);
-void boot_replace_end(struct replace_attempt *a); /* NULL is fine */
+enum replace_result replacement_round(struct replace_attempt *a);
+void replacement_end(struct replace_attempt *a); /* NULL is fine */
 
 /* The log is damaged: sends requests until another member has replaced this
  * one, and logs why it waits. ERR_NOT_FOUND: no member could do so. */
-int boot_replace(struct node *n, const char *damage);
+int execute_replace(struct node *n, const char *damage);
 
 /* Moves the old log and store aside, and creates the log of the added member.
  * Logs the error. */
-int boot_replace_log(struct node *n);
+int execute_begin_log(struct node *n);
 
 /* ---- execute_force.c ---- */
 /* Appends entries that remove the other members and make this one a voter, as
  * the beginning of a new history. */
-int boot_force_new(struct node *n, struct boot_log *log);
+int execute_begin_history(struct node *n, struct boot_log *log);
 
 /* ---- execute_store.c ---- */
 int execute_check_store(struct node *n, bool had_log,

@@ -35,7 +35,7 @@ void form_collect(struct form *f);
 
 /* form_change.c: changes the member list through the client URLs of the
  * members, as an operator does. This is for members that do not support
- * boot_replace_round(), and for new hosts. ETCDCTL_USER, ETCDCTL_CACERT and
+ * replacement_round(), and for new hosts. ETCDCTL_USER, ETCDCTL_CACERT and
  * their kin have the credentials. */
 /* Adds this host as a learner. *ret_all: the members with the new one. Errors:
  * `why` has the reason. */

@@ -60,10 +60,10 @@ static void interrupted_replacement_is_resumed(void **state)
     n.id = SELF;
     n.state.phase = LIFECYCLE_REQUESTED;
     assert_int_equal(loop_new(&n.loop), 0);
-    struct replace_attempt *a = boot_replace_begin(&n, "waiting");
+    struct replace_attempt *a = replacement_begin(&n, "waiting");
     assert_non_null(a);
     assert_int_equal(n.state.member_id, SUCCESSOR);
-    boot_replace_end(a);
+    replacement_end(a);
     loop_free(n.loop);
 }
 
