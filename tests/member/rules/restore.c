@@ -23,9 +23,8 @@
 #include "base/file.h"
 #include "features/feature.h"
 #include "restore/restore.h"
-#include "server/repair/replace.h"
+#include "server/lifecycle/internal.h"
 #include "server/server.h"
-#include "server/start/boot.h"
 #include "snapshot/snapshot.h"
 
 enum { HAS_WAL_DIR = 1, LINKS_MEMBER = 2, LINKS_WAL = 4, LAYOUT_COUNT = 6 };
@@ -83,14 +82,14 @@ int __wrap_posix_fallocate(int fd, off_t offset, off_t size)
     return 0;
 }
 
-REPLACES(boot_form);
-int __wrap_boot_form(struct node *n, struct members *ret_first_members)
+REPLACES(execute_ask_hosts);
+int __wrap_execute_ask_hosts(struct node *n, struct execute_start *s)
 {
     _exit(REJOINS);
 }
 
-REPLACES(boot_replace);
-int __wrap_boot_replace(struct node *n, const char *why)
+REPLACES(execute_replace);
+int __wrap_execute_replace(struct node *n, const char *why)
 {
     _exit(REJOINS);
 }
