@@ -45,9 +45,6 @@ service() { # ROOT PREFIX
 tree() { # ROOT
     "$here/deploy/release/install.sh" "$1" /usr
     service "$1" /usr
-    mkdir -p "$1/etc/default"
-    # The file may contain the password of the root user.
-    install -m 600 "$here/deploy/systemd/default" "$1/etc/default/cofre"
 }
 
 debian() {
@@ -56,7 +53,8 @@ debian() {
     # Debian's zsh searches this directory.
     mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
     mkdir "$root/DEBIAN"
-    echo /etc/default/cofre >"$root/DEBIAN/conffiles"
+    # The postinst script copies it. For an edited conffile, dpkg would stop an upgrade and ask.
+    install -D -m 644 "$here/deploy/systemd/default" "$root/usr/share/cofre/default"
     # The sum of the file sizes does not depend on this machine's file system.
     size=$(find "$root" -type f -printf '%s\n' |
         awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }')
@@ -76,6 +74,8 @@ redhat() {
         return 0
     }
     tree "$work/rpm"
+    # The file may contain the password of the root user.
+    install -D -m 600 "$here/deploy/systemd/default" "$work/rpm/etc/default/cofre"
     rpmbuild --quiet -bb --target "$machine-linux" \
         -D "version $version" -D "tree $work/rpm" -D "_topdir $work/rpmbuild" \
         -D "_rpmdir $to" -D "_rpmfilename %{name}-%{version}-%{release}.%{arch}.rpm" \
