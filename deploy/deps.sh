@@ -52,7 +52,7 @@ ARM64_PACKAGES="qemu-user-static"
 PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
-    python3-venv"
+    python3-venv rust-coreutils"
 # Reverse proxies that the tests put in front of a node. Installing their packages would start
 # services, so they are only unpacked into the build directory. PROXY_LIBRARIES are installed.
 PROXY_PACKAGES="nginx nginx-common apache2 haproxy"

@@ -39,18 +39,23 @@ install_files() { # OWNER
         fail "these files come from an outdated copy of operator/, and would undo a revocation or a CA rotation.
 Use the current copy. If it is lost, delete /etc/cofre/trust.log, and repeat those changes."
     fi
-    # Root runs manage and Compose, so the node must not be able to change their files.
+    # Root runs manage and Compose, so the node must not be able to change their files. Of the
+    # commands in uutils, only chown accepts a number that has no account.
     install -d -m 755 /etc/cofre
     for file in id trust.log trusted.pem revoked.crl node.key node.pem users.yaml backup.pub cofre.env compose.yml manage; do
         case $file in
         manage) install -m 700 "$here/$file" /etc/cofre/new ;;
-        *) install -m 640 -g "$1" "$here/$file" /etc/cofre/new ;;
+        *)
+            install -m 640 "$here/$file" /etc/cofre/new
+            chown ":$1" /etc/cofre/new
+            ;;
         esac
         mv /etc/cofre/new "/etc/cofre/$file"
     done
     ln -sf cofre.env /etc/cofre/.env
     echo "$kind" >/etc/cofre/kind
-    install -d -m 700 -o "$1" /var/lib/cofre /var/lib/cofre/backups
+    install -d -m 700 /var/lib/cofre /var/lib/cofre/backups
+    chown "$1" /var/lib/cofre /var/lib/cofre/backups
     sync -f /etc/cofre
 }
 

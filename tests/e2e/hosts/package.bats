@@ -34,7 +34,7 @@ teardown_file() {
     for i in 1 2 3; do
         wait_for 10 umount "$DIR/overlays/$i/root" || true
     done
-    umount "$DIR/overlays/slim/root" 2>/dev/null || true
+    umount "$DIR"/overlays/{slim,uutils}/root 2>/dev/null || true
     wait_for 10 umount "$DIR/overlays" || true
     remove_cgroups
     hosts_stop
@@ -113,6 +113,34 @@ has_another_process() { # NUMBER PROCESS
     chroot "$at/root" dpkg -i /opt/cofre.deb
     is "cofre 700" "$(chroot "$at/root" stat -c '%U %a' /var/lib/cofre)"
     has "$(chroot "$at/root" cofrectl version)" "cofrectl version"
+
+    # An older package has other comments in the settings, and lists them as a conffile.
+    chroot "$at/root" dpkg --purge cofre
+    [ ! -e "$at/root/etc/default/cofre" ]
+    dpkg-deb -R "$at/root/opt/cofre.deb" "$at/old"
+    install -D -m 600 <(echo '# Older') "$at/old/etc/default/cofre"
+    echo /etc/default/cofre >"$at/old/DEBIAN/conffiles"
+    dpkg-deb -Znone -b "$at/old" "$at/root/opt/old.deb"
+    chroot "$at/root" dpkg -i /opt/old.deb
+    echo COFRE_HOSTS=192.0.2.1 >>"$at/root/etc/default/cofre"
+    chroot "$at/root" dpkg -i /opt/cofre.deb </dev/null
+    grep -x COFRE_HOSTS=192.0.2.1 "$at/root/etc/default/cofre"
+}
+
+@test "a host for Compose is installed with the Rust coreutils" {
+    local at=$DIR/overlays/uutils name
+    command -v coreutils >/dev/null || skip "no rust-coreutils here"
+    mkdir -p "$at"/{changes,work,root}
+    mount -t overlay "$TAG-uutils" "$at/root" -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
+    rm -rf "$at/root"/{etc,var/lib}/cofre
+    mkdir "$at/root/opt/bin"
+    for name in install chown chgrp chmod mkdir mv ln; do
+        ln -s "$(command -v coreutils)" "$at/root/opt/bin/$name"
+    done
+    ln -s /bin/true "$at/root/opt/bin/docker"
+    (cd "$at/root/opt" && "$COFRECTL" init 192.0.2.1)
+    PATH=/opt/bin:$PATH chroot "$at/root" sh /opt/cofre-cluster/192.0.2.1/manage install compose
+    is "0:10001 10001:0" "$(stat -c %u:%g "$at/root"/{etc/cofre/node.key,var/lib/cofre} | xargs)"
 }
 
 # bats test_tags=access
