@@ -1,5 +1,6 @@
 /* Parses the file from libyaml's events. The first error ends all loops, so
  * deep nesting costs nothing. Errors quote no values, which may be secrets. */
+#include <ctype.h>
 #include <yaml.h>
 
 #include "base/mem.h"
@@ -72,6 +73,20 @@ static bool authfile_accept_null(struct parser *p)
            authfile_accept(p, YAML_SCALAR_EVENT);
 }
 
+/* YAML allows white space anywhere in the base64. */
+static int authfile_parse_binary(struct slice value, struct buf *out)
+{
+    struct buf digits = BUF_INIT(SIZE_MAX);
+    for (size_t i = 0; i < value.size; i++) {
+        if (!isspace(value.data[i])) {
+            buf_append_byte(&digits, value.data[i]);
+        }
+    }
+    int err = text_parse_base64(buf_slice(&digits), out);
+    buf_release(&digits);
+    return err;
+}
+
 static struct slice authfile_scalar(struct parser *p)
 {
     struct slice value = slice_str("");
@@ -87,7 +102,7 @@ static struct slice authfile_scalar(struct parser *p)
             authfile_require(
                 p,
                 strcmp(tag, AUTHFILE_BINARY_TAG) == 0 &&
-                    text_parse_base64(value, &binary) == 0,
+                    authfile_parse_binary(value, &binary) == 0,
                 "the only supported tag is !!binary, followed by base64");
             value = buf_slice(&binary);
         }

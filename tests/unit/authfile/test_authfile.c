@@ -65,6 +65,13 @@ static void a_file_from_windows_is_the_same(void **state)
                         "users:\n  \"007\":\nroles:\n");
 }
 
+static void binary_values_may_be_blocks(void **state)
+{
+#define ROLE "roles:\n a:\n - access: read\n   prefix: !!binary "
+    assert_string_equal(text_of(parse(ROLE "|\n    /wAB\n    Yf8=\n")),
+                        text_of(parse(ROLE "/wABYf8=")));
+}
+
 static void memory_grows_with_the_file(void **state)
 {
     struct buf text = BUF_INIT(SIZE_MAX);
@@ -184,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errors_name_the_line),
         cmocka_unit_test(a_file_from_windows_is_the_same),
+        cmocka_unit_test(binary_values_may_be_blocks),
         cmocka_unit_test(memory_grows_with_the_file),
         cmocka_unit_test(any_state_becomes_any_file),
         cmocka_unit_test(access_survives_a_move_to_another_role),
