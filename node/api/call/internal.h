@@ -31,6 +31,10 @@ enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
  * call's memory. An RPC with more state has a struct of its own, which begins
  * with this one.
  */
+/* Appends a Txn that takes back the applied entry, or nothing. */
+typedef void api_undo(struct api *a, const struct apply_out *out,
+                      struct buf *ret_txn);
+
 struct api_call {
     struct api *api;
     struct grpc_call *call;
@@ -66,6 +70,8 @@ struct api_call {
     void (*with_peers)(struct api_call *c); /* see api_call_take_peers() */
     /* Releases what the RPC holds outside the call's memory; may be NULL. */
     void (*release)(struct api_call *c);
+    api_undo
+        *undo; /* if the call ends before its entry is applied; may be NULL */
 };
 
 /* The part of a stream of watches. All zeros until its first request. */

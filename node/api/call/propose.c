@@ -27,6 +27,7 @@ struct detached_proposal {
     uint8_t *names;
     struct api_reserved reserved;
     bool is_own; /* proposed by this member, not by the client */
+    api_undo *undo;
 };
 
 static void free_detached(struct detached_proposal *o)
@@ -37,6 +38,35 @@ static void free_detached(struct detached_proposal *o)
     free(o->names);
     api_write_release(o->api, &o->reserved);
     free(o);
+}
+
+static int api_call_prepare(struct api *a, struct replica_proposal *p,
+                            uint32_t field, struct slice message,
+                            struct auth_caller caller);
+
+/* False: there is nothing to undo. Otherwise `o` has a new entry. */
+static bool detached_undo(struct detached_proposal *o)
+{
+    struct buf txn = BUF_INIT(SIZE_MAX);
+    struct replica_proposal *p = &o->proposal;
+    o->undo(o->api, &o->out, &txn);
+    o->undo = NULL;
+    o->is_own = true;
+    *p = (struct replica_proposal){.done = p->done, .out = p->out};
+    bool has_entry =
+        txn.size && api_call_prepare(o->api, p, ENTRY_TXN, buf_slice(&txn),
+                                     api_root_caller(o->api)) == 0;
+    if (has_entry) {
+        if (o->entry.data) {
+            api_entry_set(&o->entry, ENTRY_TXN, txn.size, p->data);
+        }
+        api_write_release(o->api, &o->reserved);
+        apply_out_release(&o->out);
+        apply_out_init(&o->out);
+        replica_propose(o->api->config.replica, p);
+    }
+    buf_release(&txn);
+    return has_entry;
 }
 
 static void detached_done(struct replica_proposal *p, int err)
@@ -50,6 +80,9 @@ static void detached_done(struct replica_proposal *p, int err)
                                     .is_own = o->is_own,
                                     .is_detached = true};
         api_call_report(o->api, &change, &o->entry);
+        if (o->undo && o->out.err == 0 && detached_undo(o)) {
+            return;
+        }
     }
     free_detached(o);
 }
@@ -88,6 +121,7 @@ void api_call_detach(struct api_call *c)
     }
     struct detached_proposal *o = detached_new(c->api, c->call);
     o->proposal.done = detached_done;
+    o->undo = c->undo;
     o->entry = c->entry;
     o->out.lost_keys.max = c->out.lost_keys.max;
     c->entry.data = NULL;

@@ -185,22 +185,31 @@ void api_session_wait(struct api_session *s, int gone,
 }
 
 /* ---- the end ---- */
-/* The client has gone while it waited: its key would block the queue until the
- * lease expires. The key stays if a later call has written it. */
-static void api_queue_leave(struct api_session *s)
+bool api_session_must_leave(struct api *a, const struct api_place *p)
+{
+    struct mvcc_kv before;
+    const uint8_t *slash = memrchr(p->key.data, '/', p->key.size);
+    struct slice prefix =
+        slice_of(p->key.data, (size_t)(slash + 1 - p->key.data));
+    return p->create_revision == p->mod_revision ||
+           api_session_find(a, prefix, p->create_revision - 1, false,
+                            &before) == 0;
+}
+
+void api_session_encode_leave(const struct api_place *p, struct buf *ret_txn)
 {
     Pb__Compare mine = PB__COMPARE__INIT;
     mine.target = PB__COMPARE__COMPARE_TARGET__MOD;
     mine.target_union_case = PB__COMPARE__TARGET_UNION_MOD_REVISION;
-    mine.mod_revision = s->mod_revision;
+    mine.mod_revision = p->mod_revision;
     if (HAS_BUG(LIFE_RETRY_UNMARKED)) {
         mine.target = PB__COMPARE__COMPARE_TARGET__CREATE;
         mine.target_union_case = PB__COMPARE__TARGET_UNION_CREATE_REVISION;
-        mine.create_revision = s->create_revision;
+        mine.create_revision = p->create_revision;
     }
-    mine.key = proto_binary(s->key);
+    mine.key = proto_binary(p->key);
     Pb__DeleteRangeRequest del = PB__DELETE_RANGE_REQUEST__INIT;
-    del.key = proto_binary(s->key);
+    del.key = proto_binary(p->key);
     Pb__RequestOp then = PB__REQUEST_OP__INIT;
     then.request_case = PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     then.request_delete_range = &del;
@@ -211,9 +220,19 @@ static void api_queue_leave(struct api_session *s)
     size_t size = pb__txn_request__get_packed_size(&txn);
     uint8_t *data = mem_alloc(size);
     pb__txn_request__pack(&txn, data);
-    api_propose_detached(s->base.api, s->base.call, ENTRY_TXN,
-                         slice_of(data, size));
+    buf_append_slice(ret_txn, slice_of(data, size));
     free(data);
+}
+
+/* The client has gone while it waited: its key would block the queue until the
+ * lease expires. */
+static void api_queue_leave(struct api_session *s)
+{
+    struct buf txn = BUF_INIT(SIZE_MAX);
+    api_session_encode_leave(
+        &(struct api_place){s->key, s->create_revision, s->mod_revision}, &txn);
+    api_propose_detached(s->base.api, s->base.call, ENTRY_TXN, buf_slice(&txn));
+    buf_release(&txn);
 }
 
 void api_session_end(struct grpc_call *call)

@@ -162,16 +162,27 @@ static struct slice api_session_key_of(const struct api_session *s)
     return slice_of(text, s->prefix.size + (size_t)n);
 }
 
-/* Returns the create revision in the Txn's last response; 0: that is no Range.
- */
-static int64_t session_read_create_revision(const struct api_session *s)
+/* The key is empty if the Txn's last response is no Range. */
+static struct api_place session_read_place(const struct apply_out *out)
 {
-    struct slice txn = buf_slice(&s->base.out.body);
+    struct slice txn = buf_slice(&out->body);
     struct slice op = session_find_field(txn, TXN_RESPONSE_RESPONSES).bytes;
     struct slice range =
         session_find_field(op, RESPONSE_OP_RESPONSE_RANGE).bytes;
     struct slice kv = session_find_field(range, RANGE_RESPONSE_KVS).bytes;
-    return (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
+    int64_t created =
+        (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
+    return (struct api_place){session_find_field(kv, KEY_VALUE_KEY).bytes,
+                              created ? created : out->revision, out->revision};
+}
+
+static void session_undo_enter(struct api *a, const struct apply_out *out,
+                               struct buf *ret_txn)
+{
+    struct api_place p = session_read_place(out);
+    if (p.key.size && api_session_must_leave(a, &p)) {
+        api_session_encode_leave(&p, ret_txn);
+    }
 }
 
 static void session_go_on(struct api_call *c)
@@ -182,14 +193,14 @@ static void session_go_on(struct api_call *c)
 static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
-    int64_t created = session_read_create_revision(s);
-    s->mod_revision = c->out.revision;
-    s->create_revision = created ? created : s->mod_revision;
-    /* A new key must be deleted if the call ends before its turn. An existing
-     * key stays, because its owner may hold the lock. */
-    s->queued = s->create_revision == s->mod_revision;
+    struct api_place p = session_read_place(&c->out);
+    p.key = s->key;
+    c->undo = NULL;
+    s->mod_revision = p.mod_revision;
+    s->create_revision = p.create_revision;
+    s->queued = api_session_must_leave(c->api, &p);
     /* For an existing key, etcd reports the revision before the update. */
-    s->header_revision = s->mod_revision - !s->queued;
+    s->header_revision = p.mod_revision - (p.create_revision != p.mod_revision);
     buf_release(&c->out.body);
     api_call_await(c, QUEUE_READ, session_go_on);
 }
@@ -236,6 +247,7 @@ void api_session_enter(struct api_session *s,
     } else {
         txn.n_success = 2;
     }
+    s->base.undo = session_undo_enter;
     api_session_write(s, &txn, apply_cost_put(s->key, s->value),
                       session_entered);
 }

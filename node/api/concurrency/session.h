@@ -58,6 +58,18 @@ void api_session_enter(struct api_session *s,
  * the call ends before, its key is deleted. */
 void api_session_wait(struct api_session *s, int gone,
                       void (*next)(struct api_session *s));
+
+/* A session's key, as its call has written it. */
+struct api_place {
+    struct slice key;
+    int64_t create_revision, mod_revision;
+};
+/* Whether the key must be deleted if the call ends now. One that has existed
+ * before and is the oldest stays, because its owner may hold the lock. */
+bool api_session_must_leave(struct api *a, const struct api_place *p);
+/* A Txn that deletes the key, unless a later call has written it. */
+void api_session_encode_leave(const struct api_place *p, struct buf *ret_txn);
+
 void api_session_fail(struct api_call *c, int err);
 /* The response to Unlock, Proclaim and Resign: the header of the applied entry
  * alone. */

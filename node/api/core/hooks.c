@@ -98,13 +98,19 @@ void api_entry_keep(const struct api *a, const struct grpc_call *call,
 {
     api_entry_release(entry);
     if (api_hooks_keep(a, call) && api_rpc_of(a, call)->does == RPC_WRITES) {
-        size_t head = proto_head_size(field, message_size);
-        entry->data = bytes_ref(data);
-        entry->field = field;
-        entry->message = slice_of(data->data + head, message_size);
+        api_entry_set(entry, field, message_size, data);
         out->lost_keys.max =
             field == ENTRY_LEASE_REVOKE ? API_LOST_KEYS_BYTES : 0;
     }
+}
+
+void api_entry_set(struct api_entry *entry, uint32_t field, size_t message_size,
+                   struct bytes *data)
+{
+    size_t head = proto_head_size(field, message_size);
+    api_entry_release(entry);
+    *entry = (struct api_entry){bytes_ref(data), field,
+                                slice_of(data->data + head, message_size)};
 }
 
 void api_entry_release(struct api_entry *entry)

@@ -157,6 +157,8 @@ void api_entry_keep(const struct api *a, const struct grpc_call *call,
                     struct api_entry *entry, uint32_t field,
                     size_t message_size, struct bytes *data,
                     struct apply_out *out);
+void api_entry_set(struct api_entry *entry, uint32_t field, size_t message_size,
+                   struct bytes *data);
 void api_entry_release(struct api_entry *entry);
 
 /* ---- meter.c ---- */

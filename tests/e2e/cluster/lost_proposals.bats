@@ -49,3 +49,38 @@ is_applied_once() {
     COFRE=$ETCD node_start 3
     is_applied_once
 }
+
+call() { # SECONDS METHOD REQUEST
+    curl -sf -m "$1" -d "$3" "$(node_url "$lead")/v3/$2"
+}
+
+lock() { # SECONDS LEASE
+    call "$1" lock/lock '{"name":"bG9jaw==","lease":'"$2}"
+}
+
+has_queue() { # LEASES
+    is "$1" "$(ctl_on "$lead" get lock/ --prefix --keys-only | sed 's,lock/,,' | xargs)"
+}
+
+# Sends a signal to the followers.
+signal_others() {
+    local i
+    for i in $(members); do [ "$i" = "$lead" ] || node_signal "$i" "$1"; done
+}
+
+@test "Lock calls that end before their entries are committed leave the queue, but keep a held lock" {
+    local lead id
+    cluster_init 3 --election-timeout 5000 --heartbeat-interval 100
+    for id in 1 2 3; do node_start $id; done
+    for id in 1 2 3; do wait_for 60 node_healthy $id; done
+    lead=$(leader)
+    for id in 1 2 3; do call 30 lease/grant '{"TTL":600,"ID":'$id}; done
+    lock 30 1
+    background waiter curl -s -m 120 -d '{"name":"bG9jaw==","lease":2}' "$(node_url "$lead")/v3/lock/lock"
+    wait_for 30 has_queue "1 2"
+    signal_others STOP
+    for id in 1 2 3; do run -28 lock 0.3 $id; done
+    node_kill waiter
+    signal_others CONT
+    wait_for 30 has_queue 1
+}
