@@ -23,6 +23,37 @@ static bool pki_add_revoked(X509_CRL *crl, X509 *cert, ASN1_TIME *now)
     return is_added;
 }
 
+/* RFC 5280 requires both extensions (5.2.1 and 5.2.3). */
+static bool pki_add_crl_extensions(X509_CRL *crl, STACK_OF(X509_CRL) * old,
+                                   X509 *ca)
+{
+    uint64_t last = 0;
+    for (int i = 0; i < sk_X509_CRL_num(old); i++) {
+        ASN1_INTEGER *given = X509_CRL_get_ext_d2i(sk_X509_CRL_value(old, i),
+                                                   NID_crl_number, NULL, NULL);
+        uint64_t number;
+        if (given && ASN1_INTEGER_get_uint64(&number, given) && number > last) {
+            last = number;
+        }
+        ASN1_INTEGER_free(given);
+    }
+    uint8_t digest[SHA_DIGEST_LENGTH];
+    const ASN1_OCTET_STRING *id = X509_get0_subject_key_id(ca);
+    ASN1_INTEGER *next = ASN1_INTEGER_new();
+    AUTHORITY_KEYID authority = {.keyid = ASN1_OCTET_STRING_new()};
+    bool is_added =
+        next && authority.keyid && ASN1_INTEGER_set_uint64(next, last + 1) &&
+        X509_pubkey_digest(ca, EVP_sha1(), digest, NULL) &&
+        (id ? ASN1_STRING_copy(authority.keyid, id)
+            : ASN1_STRING_set(authority.keyid, digest, sizeof digest)) &&
+        X509_CRL_add1_ext_i2d(crl, NID_authority_key_identifier, &authority, 0,
+                              0) == 1 &&
+        X509_CRL_add1_ext_i2d(crl, NID_crl_number, next, 0, 0) == 1;
+    ASN1_INTEGER_free(next);
+    ASN1_OCTET_STRING_free(authority.keyid);
+    return is_added;
+}
+
 /* NULL: OpenSSL has failed. */
 static X509_CRL *pki_make_crl(STACK_OF(X509_CRL) * old, STACK_OF(X509) * certs,
                               const struct pki_pair *ca)
@@ -33,7 +64,8 @@ static X509_CRL *pki_make_crl(STACK_OF(X509_CRL) * old, STACK_OF(X509) * certs,
         crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
         X509_CRL_set_issuer_name(crl, X509_get_subject_name(ca->cert)) &&
         X509_CRL_set1_lastUpdate(crl, now) &&
-        X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(ca->cert));
+        X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(ca->cert)) &&
+        pki_add_crl_extensions(crl, old, ca->cert);
     for (int i = 0; i < sk_X509_CRL_num(old); i++) {
         STACK_OF(X509_REVOKED) *entries =
             X509_CRL_get_REVOKED(sk_X509_CRL_value(old, i));

@@ -205,3 +205,29 @@ keeper() { # NAME...: the script of the image, in folders of this test
     COFRE_LIBRARY=$ROOT/deploy/init run "$ROOT/deploy/init/certificates.sh" nonsense
     is 1 "$status"
 }
+
+# bats test_tags=access
+@test "a renewal does not revive a revoked key" {
+    cert ca
+    cert client app --days 20
+    cert client other --days 20
+    cert revoke app.pem
+    cp app.pem other.pem ..
+    has "$(cert renew --within 30 ./*.pem)" "app.pem: not renewed, because it is revoked"
+    cmp app.pem ../app.pem
+    run -1 cmp other.pem ../other.pem
+    cert renew --new-key app.pem
+    run -1 cmp app.pem ../app.pem
+}
+
+@test "revocation lists are numbered, and name the key of their CA" {
+    local name
+    cert ca
+    for name in a b; do
+        cert client $name
+        cert revoke $name.pem
+    done
+    is crlNumber=0x02 "$(openssl crl -inform DER -in revoked.crl -CAfile ca.pem -noout -crlnumber 2>/dev/null)"
+    has "$(openssl crl -inform DER -in revoked.crl -noout -text)" \
+        "$(openssl x509 -in ca.pem -noout -ext subjectKeyIdentifier | awk 'END { print $1 }')"
+}

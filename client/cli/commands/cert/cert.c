@@ -64,6 +64,13 @@ struct pki_pair *cli_cert_read(const char *path)
     return p;
 }
 
+const char *cli_cert_crl_path(struct cli *x, const char *cert_path)
+{
+    const char *ca_path = pflag_text(&x->flags, "ca");
+    return arena_printf(&x->flags.arena, "%s/" CLI_CERT_CRL,
+                        cli_directory_of(x, *ca_path ? ca_path : cert_path));
+}
+
 struct pki_pair *cli_cert_ca(struct cli *x, const char *dir)
 {
     struct arena *a = &x->flags.arena;
@@ -259,10 +266,9 @@ static void cert_run_revoke(struct cli *x, int argc, char **argv)
         cli_refuse_usage(x, "cert revoke requires one certificate file");
     }
     cli_begin_local(x, CLI_TEXT_ONLY);
-    const char *ca_path = pflag_text(&x->flags, "ca");
-    const char *dir = cli_directory_of(x, *ca_path ? ca_path : argv[0]);
-    const char *list = arena_printf(&x->flags.arena, "%s/" CLI_CERT_CRL, dir);
-    struct pki_pair *cert = cli_cert_read(argv[0]), *ca = cli_cert_ca(x, dir);
+    const char *list = cli_cert_crl_path(x, argv[0]);
+    struct pki_pair *cert = cli_cert_read(argv[0]),
+                    *ca = cli_cert_ca(x, cli_directory_of(x, list));
     if (!pki_has_cert(cert) || pki_is_ca(cert)) {
         cli_exit(CLI_EXIT_INVALID_INPUT,
                  "%s is not the certificate of a node or a client", argv[0]);

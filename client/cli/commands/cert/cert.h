@@ -12,6 +12,8 @@ extern const struct cli_command cli_cert_renew, cli_cert_show;
  * exists, or node.key if none does. In the arena. */
 const char *cli_cert_key_path(struct arena *a, const char *cert_path);
 
+/* The revocation list next to --ca, or else next to the certificate. */
+const char *cli_cert_crl_path(struct cli *x, const char *cert_path);
 /* Reads the CA named by --ca and --ca-key, or else ca.pem in `dir`; exits the
  * process on failure. */
 struct pki_pair *cli_cert_ca(struct cli *x, const char *dir);

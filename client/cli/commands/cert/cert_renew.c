@@ -1,5 +1,6 @@
 /* cert renew: extends certificates, also those made by other programs. */
 #include <libgen.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "cert.h"
@@ -84,6 +85,21 @@ static void cert_renew_renew(struct cli *x, struct renewal *r)
     pki_free(ca);
 }
 
+/* A new serial number would make a revoked key valid again. */
+static bool cert_renew_would_revive(struct cli *x, const struct renewal *r)
+{
+    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
+    const char *list = cli_cert_crl_path(x, r->path);
+    bool is_revoked = false;
+    int err = r->new_key || r->is_self_signed || access(list, F_OK) != 0
+                  ? 0
+                  : pki_is_revoked(list, r->cert, &is_revoked, &why);
+    if (err) {
+        cli_cert_fail(err, &why);
+    }
+    return is_revoked;
+}
+
 static void run_renew(struct cli *x, int argc, char **argv)
 {
     if (argc < 1) {
@@ -103,6 +119,11 @@ static void run_renew(struct cli *x, int argc, char **argv)
         bool is_due = !pflag_given(&x->flags, "within") ||
                       (ns ? pki_seconds_left(r.cert) < cli_whole_seconds(ns)
                           : pki_seconds_left(r.cert) / DAY_S < days);
+        if (is_due && cert_renew_would_revive(x, &r)) {
+            printf("%s: not renewed, because it is revoked\n", r.path);
+            pki_free(r.cert);
+            continue;
+        }
         if (is_due) {
             cert_renew_renew(x, &r);
         }
