@@ -58,6 +58,7 @@ void boot_name_paths(struct node *n)
     p->member_list = mem_printf("%s/members", p->member);
     p->epochs = mem_printf("%s/epochs", p->member);
     p->incoming = mem_printf("%s/store.new.mdb", p->member);
+    p->auth_marker = mem_printf("%s/auth-enabled", p->member);
     p->snap = mem_printf("%s/snap", p->member);
     p->state = mem_printf("%s/" LIFECYCLE_FILE, p->member);
     p->early_state = mem_printf("%s/" LIFECYCLE_FILE, c->data_dir);

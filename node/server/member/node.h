@@ -35,6 +35,7 @@ struct node_paths {
     char *snap;        /* <member>/snap: snapshots being received */
     char *epochs;      /* <member>/epochs: a copy of the store's lineage */
     char *member_list; /* <member>/members: peers that can send a store */
+    char *auth_marker; /* <member>/auth-enabled: see initial_auth.h */
     char *state;       /* <member>/state: see state.h */
     char *early_state; /* <data-dir>/state: the same before <member> exists */
 };

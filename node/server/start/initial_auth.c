@@ -26,6 +26,8 @@ struct node_initial_auth {
     bool is_waiting; /* for one of those two */
     bool is_waived;  /* An operator has disabled authentication again. */
     bool has_warned;
+    uint64_t refresh; /* of the reports; 0: not requested */
+    bool was_applied; /* according to this member or another */
     struct arena plan;
     const struct authfile_step *step; /* NULL: only AuthEnable remains */
 };
@@ -112,11 +114,12 @@ int node_initial_auth_load(struct node *n)
     s->setting = path[0]       ? arena_printf(&s->arena, "--auth-file=%s", path)
                  : password[0] ? "ETCD_ROOT_PASSWORD"
                                : "ALLOW_NONE_AUTHENTICATION=no";
-    s->marker =
-        path[0] ? arena_printf(&s->arena, "%s/auth-enabled", n->paths.member)
-                : NULL;
-    int err =
-        initial_auth_has_marker(s) ? 0 : initial_auth_read_settings(s, &why);
+    s->marker = path[0] ? n->paths.auth_marker : NULL;
+    /* The variable is read only if it is needed, because older versions of etcd
+     * have accepted passwords that are too long to be set again. */
+    int err = s->marker == NULL || initial_auth_has_marker(s)
+                  ? 0
+                  : initial_auth_read_settings(s, &why);
     if (err) {
         initial_auth_log_error(s, &why);
     }
@@ -173,7 +176,7 @@ static int initial_auth_plan(struct node_initial_auth *s, struct buf *why)
     struct authfile_step *first = NULL;
     struct authfile now;
     Pbu__ListResponse list;
-    /* The start may have moved the marker aside with the data. */
+    /* A file is still unread if the start has moved the marker aside. */
     int err = s->file.user_count ? 0 : initial_auth_read_settings(s, why);
     if (err == 0 && s->file.user_count == 0) {
         buf_append_str(why, "ETCD_ROOT_PASSWORD is empty; set it, or set "
@@ -198,7 +201,7 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
     if (err || auth_is_on(node_auth(s->node))) {
         return;
     }
-    if (initial_auth_has_marker(s)) {
+    if (s->was_applied) {
         s->is_waived = true;
         return;
     }
@@ -244,6 +247,26 @@ static void initial_auth_finish(struct node_initial_auth *s)
     node_initial_auth_free(s->node);
 }
 
+/* A member with a new disk has no marker, but the others do. Their reports must
+ * precede the read index, or they could refer to an entry that enables
+ * authentication and is not applied here yet. False: they have not arrived. */
+static bool initial_auth_find_markers(struct node_initial_auth *s)
+{
+    s->was_applied = initial_auth_has_marker(s);
+    if (s->marker == NULL || s->was_applied) {
+        return true;
+    }
+    s->refresh = s->refresh ? s->refresh : node_survey_refresh(s->node);
+    arena_reset(&s->plan);
+    const struct survey_view *v =
+        node_survey_view(s->node, s->refresh, &s->plan);
+    for (uint32_t i = 0; v && i < v->member_count; i++) {
+        const Pbf__Report *r = v->members[i].report;
+        s->was_applied |= r && r->has_applied_auth_file;
+    }
+    return v != NULL;
+}
+
 void node_initial_auth_step(struct node *n)
 {
     struct node_initial_auth *s = n->initial_auth;
@@ -257,7 +280,7 @@ void node_initial_auth_step(struct node *n)
     if (s->is_waived || auth_is_on(node_auth(n))) {
         initial_auth_finish(s);
     } else if (!n->stopping && n->has_joined &&
-               replica_has_leader(n->replica)) {
+               replica_has_leader(n->replica) && initial_auth_find_markers(s)) {
         s->is_waiting = true;
         s->read = (struct replica_read){.done = initial_auth_on_read};
         replica_read(n->replica, &s->read);

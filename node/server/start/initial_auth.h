@@ -9,7 +9,8 @@
  * time, and a late or repeated entry cannot undo an operator's change.
  *
  * `member/auth-enabled` records that --auth-file has taken effect. The file is
- * then never read again, even if an operator disables authentication.
+ * then never applied again, even if an operator disables authentication.
+ * Members report the marker, so that it outlasts the loss of a disk.
  */
 #ifndef SERVER_INITIAL_AUTH_H
 #define SERVER_INITIAL_AUTH_H

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/bug.h"
@@ -394,6 +395,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     if (node_lacks_peer_tls(n)) {
         r->plaintext_urls = n->config->initial_advertise_peer_urls.text;
     }
+    r->has_applied_auth_file = access(n->paths.auth_marker, F_OK) == 0;
     r->allows_plaintext = n->config->peer_allow_plaintext;
     r->disk = report_space(n, &records->disk,
                            records->disk_bytes - records->disk_free_bytes,

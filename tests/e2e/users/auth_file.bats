@@ -81,6 +81,11 @@ run_container() { # SETTING...
     COFRE_UNSUPPORTED_RESTORE=ETCD_DISASTER_RECOVERY node_start 3
     ctl_on 3 --user root:r00t member ok-to-stop --wait 120
     as_root auth disable
+    node_stop 2
+    rm -r "$DIR/2.data"
+    node_start 2
+    wait_for 120 grep -q "an administrator has disabled authentication" "$DIR/2.log"
+    ctl_on 2 member ok-to-stop --wait 120
     rm users.yaml
     node_stop 1
     node_start 1
@@ -143,6 +148,9 @@ run_container() { # SETTING...
     node_stop 1
     run_container ALLOW_NONE_AUTHENTICATION=no
     wait_for 30 as_root put key value
+    node_stop 1
+    ETCD_ROOT_PASSWORD=$(printf 'r00t%080d' 0) run_container
+    wait_for 30 as_root put key value
     run ! grep r00t "$DIR/1.log"
 }
 
@@ -150,7 +158,8 @@ run_container() { # SETTING...
     local setting
     touch empty db-1
     for setting in ALLOW_NONE_AUTHENTICATION=no ETCD_ROOT_PASSWORD_FILE=empty ETCD_CERT_FILE_FILE=missing \
-        ETCD_START_FROM_SNAPSHOT=yes ETCD_DISASTER_RECOVERY=yes COFRE_RESTORE=/backups; do
+        ETCD_START_FROM_SNAPSHOT=yes ETCD_DISASTER_RECOVERY=yes COFRE_RESTORE=/backups \
+        "ETCD_ROOT_PASSWORD=$(printf %073d 0)"; do
         cluster_init 1
         [[ $setting != *DISASTER* ]] || echo --initial-cluster-state=auto >"$DIR/flags"
         run_container ETCD_SNAPSHOTS_DIR=. "$setting"
