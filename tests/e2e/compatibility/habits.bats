@@ -167,7 +167,7 @@ has_alarm() {
     wait_for 30 bash -c "'$COFRECTL' --endpoints $(node_url 1) endpoint health --cluster 2>&1 | grep 'cofrectl reclaim'"
     run -0 ctl_on 2 --command-timeout 30s reclaim
     has "$output" "Disarmed"
-    is 3 "$(grep -c '^m[123]: ' <<<"$output")"
+    is 3 "$(grep -cE '^m[123]: .*, was ([4-9]|[1-9][0-9])(\.[0-9]+)? Mi?B' <<<"$output")"
     ctl put a 1
     is 500001 "$(ctl get key --print-value-only | wc -c)"
     # Depending on when the store flushes, free pages raise the alarm before the keys fill it.

@@ -12,6 +12,7 @@ struct reclaim_member {
     const char *name;
     bool is_learner;
     struct cofre *client; /* NULL: no endpoint leads to it */
+    int64_t first_bytes;  /* its size before the compaction */
 };
 
 struct reclaim_sizes {
@@ -42,6 +43,7 @@ static void reclaim_try_endpoint(struct cli *x, const char *endpoint,
         for (size_t i = 0; i < count && c; i++) {
             if (all[i].id == status.member_id && all[i].client == NULL) {
                 all[i].client = c;
+                all[i].first_bytes = status.db_size;
                 c = NULL;
             }
         }
@@ -124,7 +126,6 @@ static bool reclaim_defragment(struct cli *x, const struct reclaim_member *m,
                                struct reclaim_sizes *ret_after)
 {
     Pb__DefragmentRequest request = PB__DEFRAGMENT_REQUEST__INIT;
-    struct reclaim_sizes before;
     if (m->client == NULL) {
         fprintf(stderr,
                 "%s: not defragmented: the member is not responding; add its "
@@ -134,7 +135,7 @@ static bool reclaim_defragment(struct cli *x, const struct reclaim_member *m,
     }
     cli_progress_begin(
         x, arena_printf(&x->flags.arena, "defragmenting %s", m->name), 0);
-    int code = reclaim_await_compaction(m->client, &before);
+    int code = reclaim_await_compaction(m->client, ret_after);
     cofre_set_call_timeout(m->client, 0);
     code = code ? code : cli_try_call(m->client, &request.base, NULL);
     code = code ? code : reclaim_read_sizes(m->client, ret_after);
@@ -145,7 +146,7 @@ static bool reclaim_defragment(struct cli *x, const struct reclaim_member *m,
         return false;
     }
     printf("%s: %s, was %s\n", m->name, reclaim_bytes_text(x, ret_after->file),
-           reclaim_bytes_text(x, before.file));
+           reclaim_bytes_text(x, m->first_bytes));
     fflush(stdout);
     return true;
 }
