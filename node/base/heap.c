@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -50,13 +51,40 @@ static uint64_t memory_bytes;
 static atomic_uint_least64_t lowest_bytes; /* resident, since the last trim */
 static _Thread_local uint64_t unchecked_bytes;
 
+struct heap_usage {
+    uint64_t resident; /* without pages of files, which the kernel can drop */
+    uint64_t mapped;   /* what `ulimit -d` counts */
+    bool has_files;
+};
+
+static struct heap_usage heap_read_usage(void)
+{
+    char text[160] = "";
+    uint64_t resident = 0, of_files = 0, mapped = 0,
+             page = machine_page_bytes();
+    if (pread(statm_fd, text, sizeof text - 1, 0) > 0) {
+        sscanf(text, "%*u %" SCNu64 " %" SCNu64 " %*u %*u %" SCNu64, &resident,
+               &of_files, &mapped);
+    }
+    return (struct heap_usage){(resident - of_files) * page, mapped * page,
+                               of_files > 0};
+}
+
 bool heap_keep_freed(void)
 {
     memory_bytes = machine_memory_bytes();
+    /* Huge pages would make the untouched parts of buffers resident. */
+    prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     /* With one busy thread, more heaps do not make puts and gets faster. */
     heap_set_count(1);
     statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    /* The program itself is a file. gVisor does not report that, and counts the
+     * whole mapping of the store as resident. */
+    if (statm_fd >= 0 && !heap_read_usage().has_files) {
+        close(statm_fd);
+        statm_fd = -1;
+    }
     meminfo_fd = open("/proc/meminfo", O_RDONLY | O_CLOEXEC);
     return heap_is_measured();
 }
@@ -72,23 +100,6 @@ void heap_set_count(uint32_t count)
     mallopt(M_ARENA_MAX, (int)count);
     mallopt(M_TRIM_THRESHOLD,
             kept < KEPT_BYTES_MAX ? (int)kept : KEPT_BYTES_MAX);
-}
-
-struct heap_usage {
-    uint64_t resident; /* without pages of files, which the kernel can drop */
-    uint64_t mapped;   /* what `ulimit -d` counts */
-};
-
-static struct heap_usage heap_read_usage(void)
-{
-    char text[160] = "";
-    uint64_t resident = 0, of_files = 0, mapped = 0,
-             page = machine_page_bytes();
-    if (pread(statm_fd, text, sizeof text - 1, 0) > 0) {
-        sscanf(text, "%*u %" SCNu64 " %" SCNu64 " %*u %*u %" SCNu64, &resident,
-               &of_files, &mapped);
-    }
-    return (struct heap_usage){(resident - of_files) * page, mapped * page};
 }
 
 void heap_count(size_t size)

@@ -15,7 +15,7 @@
 enum { HEAP_COUNTED_BYTES_MIN = 1 << 10 };
 
 /* Starts to keep freed memory. Call this before any other thread starts.
- * Returns false if the resident size of the process cannot be read; only
+ * Returns false if the resident size of the process is not known; only
  * heap_trim() returns memory then. */
 bool heap_keep_freed(void);
 /* Sets the number of malloc's heaps, so that several busy threads do not wait

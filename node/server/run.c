@@ -355,8 +355,9 @@ int server_run(struct config *c)
     list_init(&n.snapshots.retries);
     peer_pool_init(&n.forward_pool);
     if (!heap_keep_freed()) {
-        log_warn("cannot read /proc/self/statm; the node will limit requests "
-                 "by fixed budgets, and may still exceed its memory limit");
+        log_warn(
+            "/proc/self/statm is missing or incomplete; the node will limit "
+            "requests by fixed budgets, and may still exceed its memory limit");
     }
     log_detach();
     if (loop_new(&n.loop) != 0) {

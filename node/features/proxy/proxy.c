@@ -349,7 +349,8 @@ int proxy_main(int argc, char **argv)
         process_drop_privileges(c.makes_certificate ? c.data_dir : NULL, NULL,
                                 proxy_may_need_root(&c));
         if (!heap_keep_freed()) {
-            log_warn("cannot read /proc/self/statm; the proxy will limit "
+            log_warn("/proc/self/statm is missing or incomplete; the proxy "
+                     "will limit "
                      "requests by fixed budgets");
         }
         status = proxy_run(&c);
