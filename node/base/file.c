@@ -11,21 +11,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/bug.h"
-#include "base/machine.h"
 #include "base/mem.h"
+#include "base/minmax.h"
 
 enum {
     READ_SIZE = 64 << 10,
     DROP_TRIES = 50,
     DROP_PAUSE_US = 20 * 1000,
-    WINDOW_BYTES = 1 << 28, /* checked by one mincore(2) */
+    WINDOW_BYTES = 1 << 20,
+    DIRECT_ALIGNMENT = 64 << 10, /* the largest block size */
     /* Free space for the log: two segments or, on a small disk, a twentieth of
      * the disk. */
     LOG_ROOM_BYTES = 128 << 20,
@@ -130,41 +130,57 @@ int file_sync_name(const char *path)
     return rc;
 }
 
+int file_set_owner(int fd, uid_t user, gid_t group)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && st.st_uid == user && st.st_gid == group
+               ? 0
+               : fchown(fd, user, group);
+}
+
 int file_distrust(int fd)
 {
     struct stat st;
     return fstat(fd, &st) < 0 ? -1 : fchmod(fd, st.st_mode | S_ISVTX);
 }
 
-/* 1: a page of the window is in the page cache; 0: none is; -1: error. */
-static int is_window_cached(int fd, off_t at, size_t size)
+static ssize_t file_read_directly(int fd, uint8_t *to, off_t at)
 {
-    size_t page = machine_page_bytes();
-    size_t count = (size + page - 1) / page;
-    void *map = mmap(NULL, size, PROT_READ, MAP_SHARED, fd, at);
-    if (map == MAP_FAILED) {
+    int flags = fcntl(fd, F_GETFL);
+    if (fcntl(fd, F_SETFL, flags | O_DIRECT) != 0) {
         return -1;
     }
-    unsigned char *pages = mem_alloc(count);
-    int cached = mincore(map, size, pages);
-    for (size_t i = 0; cached == 0 && i < count; i++) {
-        cached = pages[i] & 1;
-    }
-    free(pages);
-    munmap(map, size);
-    return cached;
+    ssize_t size = pread(fd, to, WINDOW_BYTES, at);
+    int saved = errno;
+    fcntl(fd, F_SETFL, flags);
+    errno = saved;
+    return size;
 }
 
-static int file_has_cached_pages(int fd)
+/* The first window from `at` on in which the page cache has something that the
+ * disk lacks; -1: none. mincore(2) would be faster, but systemd's filters
+ * forbid it. */
+static off_t file_find_stale(int fd, off_t at)
 {
-    struct stat st;
-    int cached = fstat(fd, &st);
-    for (off_t at = 0; cached == 0 && at < st.st_size; at += WINDOW_BYTES) {
-        off_t rest = st.st_size - at;
-        cached = is_window_cached(
-            fd, at, rest < WINDOW_BYTES ? (size_t)rest : WINDOW_BYTES);
+    struct stat st = {0};
+    uint8_t *memory = mem_alloc(2 * WINDOW_BYTES + DIRECT_ALIGNMENT);
+    uint8_t *disk = memory + -(uintptr_t)memory % DIRECT_ALIGNMENT;
+    uint8_t *cache = disk + WINDOW_BYTES;
+    for (fstat(fd, &st); at < st.st_size; at += WINDOW_BYTES) {
+        ssize_t size = file_read_directly(fd, disk, at);
+        if (size < 0 && errno == EINVAL) {
+            at = st.st_size; /* The file system has no direct I/O. */
+            break;
+        }
+        /* Of a damaged window, the cache returns the part before the damage. */
+        ssize_t cached = pread(fd, cache, WINDOW_BYTES, at);
+        if (size < 0 ? cached == min_i64(st.st_size - at, WINDOW_BYTES)
+                     : cached != size || memcmp(disk, cache, (size_t)size)) {
+            break;
+        }
     }
-    return cached;
+    free(memory);
+    return at < st.st_size ? at : -1;
 }
 
 /* On these file systems the page cache is the storage itself. */
@@ -179,19 +195,16 @@ static bool file_is_in_memory(int fd)
  * the moment, so the result is checked. */
 int file_drop_cache(int fd)
 {
+    off_t at = 0;
     for (int i = 0; !file_is_in_memory(fd); i++) {
         if (i == DROP_TRIES) {
             errno = EBUSY;
             return -1;
         }
-        int failed = posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-        if (failed) {
-            errno = failed;
-            return -1;
-        }
-        int cached = file_has_cached_pages(fd);
-        if (cached <= 0) {
-            return cached;
+        posix_fadvise(fd, at, 0, POSIX_FADV_DONTNEED);
+        at = file_find_stale(fd, at);
+        if (at < 0) {
+            break;
         }
         usleep(DROP_PAUSE_US);
     }

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/buf.h"
 
@@ -54,6 +55,10 @@ int file_sync_directory(const char *path);
 /* The same for the directory of the file at `path`. */
 int file_sync_name(const char *path);
 
+/* As fchown(2), but without that call if nothing would change, because a
+ * hardened unit may forbid it. */
+int file_set_owner(int fd, uid_t user, gid_t group);
+
 /* Marks a file after a failed sync or write. The mark is the sticky bit, which
  * has no meaning for a file: it is in the inode, and lives as long as the pages
  * that it warns of. 0 or -1. */
@@ -70,7 +75,8 @@ int file_settle(int fd, int (*sync)(int fd), int (*drop)(int fd));
     "stop other programs that have the file open, or unmount its file " \
     "system and mount it again"
 
-/* Removes every page of the file from the page cache. 0 or -1. */
+/* Removes the pages of the file from the page cache, until those that remain
+ * are the same as on the disk. It reads the whole file. 0 or -1. */
 int file_drop_cache(int fd);
 
 #endif

@@ -8,7 +8,8 @@
  * /etc/hosts and DNS: openssl.cnf and nsswitch.conf may name modules, which a
  * static binary cannot load, and the former may disable algorithms that are
  * needed. Core files contain no memory of the process, because it holds
- * passwords, keys and all stored data. */
+ * passwords, keys and all stored data. Closed standard descriptors become
+ * /dev/null. */
 void program_setup(void);
 
 #endif

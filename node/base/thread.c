@@ -1,8 +1,10 @@
 /* Starts threads, lowers their priority, and limits their waits. */
 #include "base/thread.h"
 
+#include <linux/seccomp.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -87,5 +89,8 @@ uint32_t thread_try(uint32_t count)
 
 void thread_lower_priority(void)
 {
-    setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_TO_OTHERS);
+    /* A filter may kill the process for this call, and cannot be asked. */
+    if (prctl(PR_GET_SECCOMP) != SECCOMP_MODE_FILTER) {
+        setpriority(PRIO_PROCESS, (id_t)gettid(), NICE_TO_OTHERS);
+    }
 }

@@ -25,7 +25,7 @@ uint32_t thread_try(uint32_t count);
 
 /* Lowers the priority of the calling thread permanently, since raising it again
  * needs a privilege. It yields to every thread that waits for a processor, but
- * is not starved. */
+ * is not starved. Does nothing under a seccomp filter. */
 void thread_lower_priority(void);
 
 #endif

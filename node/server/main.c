@@ -30,6 +30,7 @@ int main(int argc, char **argv)
     if (server_run_command(argc, argv, &status)) {
         return status;
     }
+    restart_keep_arguments(argc, argv);
     server_add_features();
     if (config_load(argc, argv, &c, &status) == CONFIG_RUN) {
         c.force_new_cluster &= !restart_was_forced();

@@ -105,6 +105,15 @@ use_slow_disks() {
     COFRE=$DIR/cofre
 }
 
+# Members that start later die at any system call that a hardened unit may forbid.
+use_hardened_unit() {
+    command -v systemd-analyze >/dev/null || skip "no systemd-analyze here"
+    printf '#!/bin/sh\nexec python3 "%s" "%s" "%s" "$@"\n' "$ROOT/tests/e2e/hardened.py" \
+        "$ROOT/deploy/systemd/cofre.service" "$COFRE" >"$BATS_TEST_TMPDIR/hardened"
+    chmod +x "$BATS_TEST_TMPDIR/hardened"
+    COFRE=$BATS_TEST_TMPDIR/hardened
+}
+
 members() {
     echo "$(<"$DIR/set")"
 }

@@ -183,7 +183,7 @@ static void logfile_rotate(struct logfile *f, const struct stat *st)
     if (!is_ours || rename(f->path, name) == 0) {
         int fd = logfile_open_with_mode(f->path, st->st_mode & 0777);
         if (fd >= 0) {
-            if (is_ours && fchown(fd, st->st_uid, st->st_gid) == 0) {
+            if (is_ours && file_set_owner(fd, st->st_uid, st->st_gid) == 0) {
                 fchmod(fd, st->st_mode & 0777);
             }
             logfile_close_fd(f);

@@ -89,7 +89,8 @@ static void logfile_compress(const char *name, const atomic_bool *stop)
     }
     gzFile gz = to >= 0 ? gzdopen(to, "wb") : NULL;
     if (gz) {
-        bool is_whole = fchown(to, st.st_uid, st.st_gid) == 0 || errno == EPERM;
+        bool is_whole =
+            file_set_owner(to, st.st_uid, st.st_gid) == 0 || errno == EPERM;
         is_whole = is_whole && logfile_tidy_copy_packed(from, gz, stop);
         is_whole = gzclose(gz) == Z_OK && is_whole;
         unlink(is_whole ? name : packed);

@@ -35,8 +35,7 @@ static int pki_save_fill_file(int fd, const struct stat *old, mode_t mode,
 {
     char *data = NULL;
     long size = BIO_get_mem_data(content, &data);
-    bool is_given = old->st_uid != geteuid() || old->st_gid != getegid();
-    return (old->st_ino && is_given && fchown(fd, old->st_uid, old->st_gid)) ||
+    return (old->st_ino && file_set_owner(fd, old->st_uid, old->st_gid)) ||
                    fchmod(fd, mode) ||
                    file_write(fd, slice_of(data, (size_t)size)) || fsync(fd)
                ? -1

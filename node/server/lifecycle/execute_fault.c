@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/log.h"
 #include "internal.h"
 #include "server/process/restart.h"
 
@@ -22,6 +23,13 @@ static void execute_on_fault(int number, siginfo_t *info, void *context)
     if (is_store && n->repair.on_fatal_damage &&
         rename(n->paths.store, n->paths.damaged) == 0) {
         restart_with(offset);
+    }
+    /* LMDB writes to its lock file through a mapping, and on a copy-on-write
+     * file system even that needs free space. */
+    if (number == SIGBUS && !is_store && info->si_code == BUS_ADRERR) {
+        log_fatal("cannot access a memory-mapped file; if the disk is full, "
+                  "free some space and restart the node",
+                  LOG_STR("data-dir", n->config->data_dir));
     }
     /* The instruction repeats, and kills the process. */
     signal(number, SIG_DFL);

@@ -3,9 +3,9 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "base/mem.h"
 #include "net/net.h"
 
@@ -13,40 +13,27 @@
 #define FORCED_VARIABLE "COFRE_WAS_FORCED"
 #define NO_REASON "----------------" /* as long as a number in hexadecimal */
 
-enum { ARGUMENTS_BYTES_MAX = 2 << 20 }; /* the kernel's limit */
-
 static char **arguments;
 static char *reason; /* the variable's value, overwritten in place */
 static bool has_reason;
 static uint64_t last_reason;
 
-static char **restart_split(char *text, size_t size)
+void restart_keep_arguments(int argc, char **argv)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < size; i++) {
-        count += text[i] == '\0';
+    arguments = mem_zalloc(((size_t)argc + 1) * sizeof *arguments);
+    for (int i = 0; i < argc; i++) {
+        arguments[i] = mem_strdup(argv[i]);
     }
-    char **list = mem_zalloc((count + 1) * sizeof *list);
-    for (size_t i = 0, at = 0; i < count; i++) {
-        list[i] = text + at;
-        at += strlen(text + at) + 1;
-    }
-    return list;
 }
 
 void restart_prepare(void)
 {
-    struct buf text = BUF_INIT(ARGUMENTS_BYTES_MAX + (64 << 10));
     const char *given = getenv(VARIABLE);
     has_reason = given && strlen(given) == sizeof NO_REASON - 1 &&
                  strcmp(given, NO_REASON) != 0;
     last_reason = has_reason ? strtoull(given, NULL, 16) : 0;
     setenv(VARIABLE, NO_REASON, 1);
     reason = getenv(VARIABLE);
-    file_read("/proc/self/cmdline", &text);
-    free(arguments);
-    /* neither is freed */
-    arguments = restart_split((char *)text.data, text.size);
 }
 
 bool restart_reason(uint64_t *ret_number)
@@ -86,7 +73,10 @@ _Noreturn void restart_as(const char *program)
 
 _Noreturn void restart_now(void)
 {
-    restart_execute("/proc/self/exe", true);
+    /* After an upgrade, only the first is the same program. */
+    const char *own = "/proc/self/exe";
+    restart_execute(access(own, F_OK) == 0 ? own : (char *)getauxval(AT_EXECFN),
+                    true);
 }
 
 _Noreturn void restart_with(uint64_t number)

@@ -6,7 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Saves the arguments. Call it before any thread starts. */
+void restart_keep_arguments(int argc, char **argv);
+/* Call it before any thread starts. */
 void restart_prepare(void);
 /* True: restart_with(*ret_number) has started this program. */
 bool restart_reason(uint64_t *ret_number);

@@ -342,7 +342,8 @@ static int open_segment(struct replayer *r, bool last)
                     (repairs ? O_RDWR : O_RDONLY) | O_CLOEXEC);
     int err = fd >= 0 && repairs ? settle_segment(r, fd) : 0;
     if (fd >= 0 && r->is_read_only && !last) {
-        file_drop_cache(fd); /* verify the disk, not the page cache */
+        /* Verifies the disk, not the page cache. */
+        posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     }
     if (err < 0) {
         close(fd);

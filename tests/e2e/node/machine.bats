@@ -117,3 +117,58 @@ ready_word() {
     wait_for 20 node_healthy 1
     is OK "$(ctl put /k 1)"
 }
+
+@test "a hardened unit does not kill a node that rotates its log" {
+    use_hardened_unit
+    head -c 1100000 /dev/zero | tr '\0' '\n' >"$DIR/own.log"
+    cluster_start --log-outputs "$DIR/own.log" --enable-log-rotation \
+        --log-rotation-config-json '{"maxsize": 1, "compress": true}'
+    wait_for 30 compgen -G "$DIR/own-*.gz"
+    ctl put a 1
+    ctl defrag
+    ctl snapshot save "$DIR/copy.db"
+    node_stop 1
+    cluster_start
+}
+
+@test "commands work with closed standard descriptors" {
+    cluster_start
+    ctl put a 1 <&-
+    ctl put a 2 >&-
+    ctl snapshot save "$DIR/copy.db" <&- >&- 2>&-
+    "$COFRECTL" snapshot status "$DIR/copy.db"
+}
+
+@test "a node restarts itself without /proc" {
+    unshare -m true || skip "cannot create a mount namespace"
+    cluster_init 2 --initial-cluster-state auto
+    cat >"$DIR/without-proc" <<SCRIPT
+#!/usr/bin/env -S unshare -m bash
+mount -t tmpfs none /proc && exec -a cofre "$COFRE" --data-dir="$DIR/1.data" "\$@"
+SCRIPT
+    chmod +x "$DIR/without-proc"
+    COFRE=$DIR/without-proc node_start 1
+    node_start 2
+    wait_for 30 ctl_on 1 put a 1
+    node_kill 2
+    ETCD_DATA_DIR=$DIR/1.data wait_for 60 ctl_on 1 host recover --yes
+    wait_for 30 ctl_on 1 put a 2
+}
+
+@test "a node uses no transparent huge pages" {
+    cluster_start
+    grep -E '^THP_enabled:\s0' "/proc/$(<"$DIR/1.pid")/status"
+}
+
+@test "a node does not believe a resident size that includes the mapping of its store" {
+    unshare -m true || skip "cannot create a mount namespace"
+    echo 268500000 268440000 0 0 0 0 0 >"$DIR/statm" # as under gVisor
+    cat >"$DIR/sandboxed" <<SCRIPT
+#!/usr/bin/env -S unshare -m bash
+mount --bind "$DIR/statm" /proc/\$\$/statm && exec "$COFRE" "\$@"
+SCRIPT
+    chmod +x "$DIR/sandboxed"
+    COFRE=$DIR/sandboxed cluster_start
+    head -c 1000000 /dev/zero | ctl put large
+    curl -s "$(node_url 1)/metrics" | grep -E '^cofre_memory_free_bytes [1-9]'
+}

@@ -14,6 +14,7 @@ setup() {
     flock 8
     [ "$(<"/sys/block/$device/initstate")" = 0 ] ||
         skip "/dev/$device is in use"
+    use_hardened_unit
     cluster_init 1
     echo 300M >"/sys/block/$device/disksize"
     # Without a journal: an error in it would make the whole disk read-only.
@@ -93,4 +94,23 @@ nothing_is_lost() { # FLAG...
 
 @test "after a failed sync of the store it is read from the disk again" {
     nothing_is_lost --wal-dir "$DIR/log"
+}
+
+@test "a node does not start while another program keeps unwritten pages of its store in memory" {
+    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
+    mkdir "$DIR/disk/data"
+    cluster_start --wal-dir "$DIR/log"
+    disk_full_after 40
+    put_until_it_ends 0
+    echo 0 >"/sys/block/$device/mem_limit"
+    background reader python3 -uc 'import mmap, os, sys, time
+pages = mmap.mmap(os.open(sys.argv[1], os.O_RDONLY), 0, prot=mmap.PROT_READ)
+print("mapped", len(pages[:]))
+time.sleep(300)' "$DIR/disk/data/member/store.mdb" 8>&-
+    wait_for 30 grep -q mapped "$DIR/reader.log"
+    node_start 1 --wal-dir "$DIR/log"
+    wait_for 60 node_dead 1
+    grep -q "stop other programs that have the file open" "$DIR/1.log"
+    node_kill reader
+    cluster_start --wal-dir "$DIR/log"
 }
