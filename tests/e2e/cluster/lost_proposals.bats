@@ -74,7 +74,7 @@ signal_others() {
     for id in 1 2 3; do node_start $id; done
     for id in 1 2 3; do wait_for 60 node_healthy $id; done
     lead=$(leader)
-    for id in 1 2 3; do call 30 lease/grant '{"TTL":600,"ID":'$id}; done
+    for id in 1 2 3; do call 30 lease/grant '{"TTL":600,"ID":'"$id}"; done
     lock 30 1
     background waiter curl -s -m 120 -d '{"name":"bG9jaw==","lease":2}' "$(node_url "$lead")/v3/lock/lock"
     wait_for 30 has_queue "1 2"
