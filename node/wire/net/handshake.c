@@ -62,7 +62,6 @@ static void net_handshake_begin(struct handshake *h)
         X509_VERIFY_PARAM *rules = SSL_get0_param(h->ssl);
         if (X509_VERIFY_PARAM_set1_ip_asc(rules, name) != 1) {
             X509_VERIFY_PARAM_set1_host(rules, name, 0);
-            X509_VERIFY_PARAM_set_hostflags(rules, TLS_NAME_RULES);
             SSL_set_tlsext_host_name(h->ssl, name);
         }
         ERR_clear_error();

@@ -18,10 +18,6 @@ enum {
     TLS_HANDSHAKES_MAX = 1024, /* per loop, unfinished */
     /* A client that is silent for longer may be dropped. */
     TLS_SILENCE_MS = 1000,
-    /* Names are compared as in Go: the CN does not count, and a `*` stands for
-     * a whole label. */
-    TLS_NAME_RULES = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT |
-                     X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS,
 };
 
 /* Makes an OpenSSL context. Every string of the configuration is set. NULL:

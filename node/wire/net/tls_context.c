@@ -306,7 +306,6 @@ SSL_CTX *tls_context(const struct tls_config *c, struct buf *why)
         pem_first_error(why);
         return NULL;
     }
-    trust_like_go(ctx);
     int err = tls_context_set_protocol(ctx, c, why);
     if (err == 0 && c->cert_file[0]) {
         err = tls_context_use_pair(ctx, c->cert_file, c->key_file,

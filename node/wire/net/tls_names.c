@@ -14,7 +14,9 @@ static bool is_same_name(const ASN1_STRING *own, const char *name)
 {
     const char *text = (const char *)ASN1_STRING_get0_data(own);
     size_t size = (size_t)ASN1_STRING_length(own), name_size = strlen(name);
-    name_size -= name_size && name[name_size - 1] == '.';
+    /* The final dot of an absolute name is optional in the certificate. */
+    name_size -= name_size && name[name_size - 1] == '.' && size &&
+                 text[size - 1] != '.';
     if (size > 2 && text[0] == '*' && text[1] == '.') {
         size_t label = strcspn(name, ".");
         if (label == 0) {

@@ -101,6 +101,14 @@ void tls_explain(SSL *ssl, X509_STORE_CTX *store, struct buf *why)
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         tls_reason_append_wanted(ssl, cert, why);
         break;
+    case X509_V_ERR_CERT_REVOKED: {
+        BIGNUM *serial = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
+        char *text = BN_bn2hex(serial);
+        buf_printf(why, " (serial %s)", text);
+        OPENSSL_free(text);
+        BN_free(serial);
+        break;
+    }
     case X509_V_ERR_INVALID_PURPOSE:
         buf_printf(why, " (its extended key usage does not include %s)",
                    SSL_is_server(ssl) ? "clientAuth" : "serverAuth");
@@ -108,7 +116,6 @@ void tls_explain(SSL *ssl, X509_STORE_CTX *store, struct buf *why)
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE: {
         char issuer[256] = "";
         X509_NAME_oneline(X509_get_issuer_name(cert), issuer, sizeof issuer);

@@ -1,13 +1,14 @@
 /*
- * Checks of the peer's certificate beside its chain: that it is not revoked,
- * and has an allowed name. Whether it matches the peer's address is checked
- * after the handshake (tls_address.c).
+ * Checks of the peer's certificate: that it has a valid chain (base/trust.h)
+ * with no revoked certificate, and an allowed name. Whether it matches the
+ * peer's address is checked after the handshake (tls_address.c).
  */
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/trust.h"
 #include "net/tls.h"
 
 struct tls_rules {
@@ -53,26 +54,14 @@ void tls_set_reason_buffer(SSL *ssl, struct buf *why)
 
 /* ---- revocation ---- */
 
-/* Compares only the serial number, as etcd does. Trusted root certificates are
- * not checked, since the peer does not send them. */
-static bool tls_verify_is_revoked(const struct tls_rules *r, X509 *cert,
-                                  int depth, struct buf *why)
+/* Compares only the serial number, as etcd does. */
+static bool tls_verify_is_revoked(const void *rules, X509 *cert)
 {
-    if (depth > 0 && X509_self_signed(cert, 0) == 1) {
-        return false;
-    }
+    const struct tls_rules *r = rules;
     for (int i = 0; i < sk_X509_CRL_num(r->revoked); i++) {
         X509_REVOKED *entry = NULL;
         if (X509_CRL_get0_by_serial(sk_X509_CRL_value(r->revoked, i), &entry,
                                     X509_get0_serialNumber(cert)) == 1) {
-            BIGNUM *n = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
-            char *text = BN_bn2hex(n);
-            buf_printf(why,
-                       "the remote certificate was rejected: certificate "
-                       "revoked (serial %s)",
-                       text);
-            OPENSSL_free(text);
-            BN_free(n);
             return true;
         }
     }
@@ -124,17 +113,33 @@ static bool tls_verify_is_on_lists(const struct tls_rules *r, X509 *cert,
     return false;
 }
 
-/* Whether the error is only about the names of a certificate that is itself in
- * the CA file. The chart opts in, because it cannot know the names in its
- * Secret. */
+/* Whether the certificate is itself in the CA file, and needs no name. The
+ * chart opts in, because it cannot know the names in its Secret. */
 static bool tls_verify_is_pinned(X509_STORE_CTX *store)
 {
     const char *setting = getenv("COFRE_TLS_PINNED");
-    int error = X509_STORE_CTX_get_error(store);
     return setting && strcmp(setting, "true") == 0 &&
-           (error == X509_V_ERR_HOSTNAME_MISMATCH ||
-            error == X509_V_ERR_IP_ADDRESS_MISMATCH) &&
-           X509_STORE_CTX_get_num_untrusted(store) == 0;
+           sk_X509_num(X509_STORE_CTX_get0_chain(store)) == 1;
+}
+
+/* Checks that a server has the host name or IP address that was dialed. A
+ * server's own session has neither. */
+static bool tls_verify_has_host(SSL *ssl, const struct tls_rules *r,
+                                X509_STORE_CTX *store)
+{
+    X509 *cert = X509_STORE_CTX_get0_cert(store);
+    const char *host = X509_VERIFY_PARAM_get0_host(SSL_get0_param(ssl), 0);
+    char *address = X509_VERIFY_PARAM_get1_ip_asc(SSL_get0_param(ssl));
+    bool is_good = (address ? X509_check_ip_asc(cert, address, 0) == 1
+                            : !host || tls_has_name(cert, host)) ||
+                   (r->domain[0] && tls_has_name(cert, r->domain)) ||
+                   tls_verify_is_pinned(store);
+    if (!is_good) {
+        X509_STORE_CTX_set_error(store, address ? X509_V_ERR_IP_ADDRESS_MISMATCH
+                                                : X509_V_ERR_HOSTNAME_MISMATCH);
+    }
+    OPENSSL_free(address);
+    return is_good;
 }
 
 /* ---- members and clients ---- */
@@ -192,77 +197,29 @@ bool conn_common_name(const struct conn *c, struct buf *ret_name)
     return true;
 }
 
-/* ---- certificates that Go accepts and OpenSSL does not ---- */
-
-/* Certificates that work with etcd must work here: Go accepts
- * anyExtendedKeyUsage for any purpose, and does not check the plain key
- * usage. */
-static bool tls_verify_has_usage(const SSL *ssl, X509 *cert)
-{
-    uint32_t wanted = SSL_is_server(ssl) ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
-    return (X509_get_extended_key_usage(cert) & (XKU_ANYEKU | wanted)) != 0;
-}
-
-static bool tls_verify_has_host(SSL *ssl, const struct tls_rules *r, X509 *cert)
-{
-    const char *host = X509_VERIFY_PARAM_get0_host(SSL_get0_param(ssl), 0);
-    return (host && tls_has_name(cert, host)) ||
-           (r->domain[0] && tls_has_name(cert, r->domain));
-}
-
-static bool tls_verify_is_valid_in_go(SSL *ssl, const struct tls_rules *r,
-                                      X509_STORE_CTX *store, X509 *cert)
-{
-    bool is_good = false;
-    switch (X509_STORE_CTX_get_error(store)) {
-    case X509_V_ERR_INVALID_PURPOSE:
-        is_good = tls_verify_has_usage(ssl, cert);
-        break;
-    case X509_V_ERR_HOSTNAME_MISMATCH:
-    case X509_V_ERR_IP_ADDRESS_MISMATCH:
-        is_good = tls_verify_has_host(ssl, r, cert);
-        break;
-    default:
-        break;
-    }
-    if (is_good) {
-        X509_STORE_CTX_set_error(store, X509_V_OK);
-    }
-    return is_good;
-}
-
 /* ---- public functions ---- */
 
-/* OpenSSL calls this for each certificate of the chain, the peer's own last. */
-static int net_tls_verify_callback(int is_good, X509_STORE_CTX *store)
+/* OpenSSL calls this instead of its own verification. */
+static int net_tls_verify_callback(X509_STORE_CTX *store, void *rules)
 {
     SSL *ssl =
         X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-    const struct tls_rules *r =
-        SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), rules_index);
+    const struct tls_rules *r = rules;
     struct buf *why = SSL_get_ex_data(ssl, why_index);
-    X509 *cert = X509_STORE_CTX_get_current_cert(store);
-    int depth = X509_STORE_CTX_get_error_depth(store);
-    if (!is_good && tls_verify_is_pinned(store)) {
-        X509_STORE_CTX_set_error(store, X509_V_OK);
+    X509 *cert = X509_STORE_CTX_get0_cert(store);
+    if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) {
         return 1;
     }
-    if (!is_good) {
-        is_good = tls_verify_is_valid_in_go(ssl, r, store, cert);
-        if (!is_good) {
-            tls_explain(ssl, store, why);
-        }
-        return is_good;
-    }
-    if (tls_verify_is_revoked(r, cert, depth, why)) {
-        X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
+    if (!trust_verify(store, SSL_is_server(ssl), tls_verify_is_revoked, r) ||
+        !tls_verify_has_host(ssl, r, store)) {
+        tls_explain(ssl, store, why);
         return 0;
     }
-    if (depth == 0 && tls_verify_is_rejected_client(r, cert, why)) {
+    if (tls_verify_is_rejected_client(r, cert, why)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_INVALID_PURPOSE);
         return 0;
     }
-    if (depth == 0 && !tls_verify_is_on_lists(r, cert, why)) {
+    if (!tls_verify_is_on_lists(r, cert, why)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_HOSTNAME_MISMATCH);
         return 0;
     }
@@ -298,6 +255,6 @@ void tls_use_rules(SSL_CTX *ctx, const struct tls_config *config,
                    ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT
                : verifies ? SSL_VERIFY_PEER
                           : SSL_VERIFY_NONE;
-    SSL_CTX_set_verify(
-        ctx, mode, mode == SSL_VERIFY_NONE ? NULL : net_tls_verify_callback);
+    SSL_CTX_set_verify(ctx, mode, NULL);
+    SSL_CTX_set_cert_verify_callback(ctx, net_tls_verify_callback, r);
 }

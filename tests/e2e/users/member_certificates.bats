@@ -124,3 +124,15 @@ is_peer() { # CERTIFICATE
     COFRE_TLS_PINNED=true run ! get ca.pem
     COFRE_TLS_PINNED=true run ! get web.pem
 }
+
+@test "a certificate is pinned even if its CA is in the same file" {
+    local url
+    url=https://127.0.0.2:$(<"$DIR/1.client")
+    get() { "$COFRECTL" --endpoints "$url" --command-timeout 1s --cacert "$1" get x; }
+    cat node.pem ca.pem >own-chain.pem
+    cat web.pem ca.pem >other-chain.pem
+    node_start 1 --listen-client-urls "$url"
+    COFRE_TLS_PINNED=true wait_for 30 get own-chain.pem
+    run ! get own-chain.pem
+    COFRE_TLS_PINNED=true run ! get other-chain.pem
+}

@@ -87,12 +87,13 @@ static void test_a_star_is_a_whole_label(void **state)
         {".example.com", false},      {"n1.example.org", false},
         {"part1.example.net", false}, {"192.0.2.1", true},
         {"192.0.2.2", false},         {"", false},
+        {"absolute.example.", true},
     };
     STACK_OF(X509) *certs = NULL;
     struct buf why = BUF_INIT(1000);
     make_own("own", "-subj /CN=example.com -addext subjectAltName="
                     "DNS:*.example.com,DNS:*.local,DNS:part*.example.net,"
-                    "IP:192.0.2.1");
+                    "DNS:absolute.example.,IP:192.0.2.1");
     assert_int_equal(pem_read_certificates("own.pem", &certs, &why), 0);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         if (tls_has_name(sk_X509_value(certs, 0), rows[i].name) !=
