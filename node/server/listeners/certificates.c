@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -124,6 +125,25 @@ static int certificates_read_client_side(struct node *n, struct buf *why)
     return err;
 }
 
+/* The names in --initial-cluster, separated by commas. A client certificate
+ * with such a name is a member's, unless its CA also certifies users: then the
+ * list is empty. The caller frees it. */
+static char *certificates_list_members(const struct node *n)
+{
+    const struct config *c = n->config;
+    bool has_own_ca =
+        c->peer_tls.trusted_ca_file[0] && !n->certificates.shares_ca;
+    const char *list = has_own_ca ? c->initial_cluster : "";
+    struct buf names = BUF_INIT(SIZE_MAX);
+    struct slice entry;
+    while (endpoint_next(&list, &entry)) {
+        const uint8_t *end = memchr(entry.data, '=', entry.size);
+        buf_append(&names, entry.data, end ? (size_t)(end - entry.data) : 0);
+        buf_append_byte(&names, ',');
+    }
+    return buf_detach_text(&names);
+}
+
 /* The same settings for both directions, except the check of the address: only
  * the accepting side checks it. */
 static int certificates_read_peer_side(struct node *n, struct buf *why)
@@ -142,6 +162,7 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
     };
     int err = own ? certificates_make_own(c, true, &tc, why) : 0;
     struct tls_config made = tc;
+    char *members = certificates_list_members(n);
     if (!own) {
         tc.ca_file = t->trusted_ca_file;
         tc.revoked_file = t->crl_file;
@@ -152,6 +173,7 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
         /* Members that connect with a separate certificate look like clients.
          */
         tc.rejects_clients = !t->client_cert_file[0] && !config_names_peers(c);
+        tc.exempt_common_names = members;
     }
     if (err == 0 && tc.cert_file[0] && n->certificates.peer == NULL) {
         err = tls_new(&tc, &n->certificates.peer, why);
@@ -170,6 +192,7 @@ static int certificates_read_peer_side(struct node *n, struct buf *why)
     if (own) {
         certificates_release_own(&made);
     }
+    free(members);
     return err;
 }
 
@@ -300,6 +323,8 @@ int node_read_certificates(struct node *n)
     struct buf why = BUF_INIT(CONFIG_WHY_MAX);
     const char *flags = "--cert-file, --key-file, --trusted-ca-file, "
                         "--client-crl-file, --auto-tls";
+    n->certificates.shares_ca = pki_file_is_signed_by(
+        c->client_tls.trusted_ca_file, c->peer_tls.trusted_ca_file);
     int err = certificates_read_client_side(n, &why);
     if (err == 0 && (certificates_has_certificate(&c->peer_tls) ||
                      certificates_are_needed(&c->listen_peer_urls))) {
@@ -311,8 +336,6 @@ int node_read_certificates(struct node *n)
         certificates_log_error(n, flags, &why);
     }
     buf_release(&why);
-    n->certificates.shares_ca = pki_file_is_signed_by(
-        c->client_tls.trusted_ca_file, c->peer_tls.trusted_ca_file);
     n->certificates.timer = timer_new(n->loop, certificates_on_day, n);
     timer_start(n->certificates.timer, 0, DAY_S * UINT64_C(1000));
     return err;

@@ -273,8 +273,10 @@ struct tls_config {
                                   address from which it connects */
     bool skips_verify;         /* client: accepts any server certificate */
     /* Server: rejects a certificate that is not valid for servers, unless
-     * `checks_address` ties it to a host. */
+     * `checks_address` ties it to a host, or its common name is in the list
+     * `exempt_common_names`. */
     bool rejects_clients;
+    const char *exempt_common_names;
     /* Server: asks for a certificate even if it requires none. One that is
      * valid for servers and has one of these names belongs to a member, and
      * conn_common_name() reports it as root. The lists are like those above;

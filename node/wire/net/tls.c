@@ -28,6 +28,7 @@ static const size_t texts[] = {
     offsetof(struct tls_config, max_version),
     offsetof(struct tls_config, allowed_names),
     offsetof(struct tls_config, allowed_common_names),
+    offsetof(struct tls_config, exempt_common_names),
     offsetof(struct tls_config, domain),
     offsetof(struct tls_config, member_names),
     offsetof(struct tls_config, member_common_names),

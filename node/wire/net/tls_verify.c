@@ -17,6 +17,7 @@ struct tls_rules {
     char *common_names;
     char *domain; /* client: alternative name of the server; "": none */
     char *member_names, *member_common_names;
+    char *exempt_common_names;
     bool checks_address, rejects_clients;
 };
 
@@ -34,6 +35,7 @@ static void tls_verify_free_rules(void *parent, void *rules,
         free(r->domain);
         free(r->member_names);
         free(r->member_common_names);
+        free(r->exempt_common_names);
         free(r);
     }
 }
@@ -167,7 +169,9 @@ static bool tls_verify_is_rejected_client(const struct tls_rules *r, X509 *cert,
                                           struct buf *why)
 {
     if (!r->rejects_clients || tls_verify_is_for_servers(cert) ||
-        (r->checks_address && tls_has_hosts(cert))) {
+        (r->checks_address && tls_has_hosts(cert)) ||
+        tls_verify_has_one_of(cert, r->exempt_common_names,
+                              tls_verify_has_common_name)) {
         return false;
     }
     buf_append_str(why, "the remote certificate was rejected: it was issued "
@@ -245,6 +249,7 @@ void tls_use_rules(SSL_CTX *ctx, const struct tls_config *config,
     r->domain = mem_strdup(config->domain);
     r->checks_address = config->checks_address;
     r->rejects_clients = config->rejects_clients;
+    r->exempt_common_names = mem_strdup(config->exempt_common_names);
     r->member_names = mem_strdup(config->member_names);
     r->member_common_names = mem_strdup(config->member_common_names);
     SSL_CTX_set_ex_data(ctx, rules_index, r);

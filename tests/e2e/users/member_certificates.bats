@@ -58,6 +58,17 @@ is_peer() { # CERTIFICATE
     join_second
 }
 
+@test "a client certificate with a member's name is a peer, unless its CA certifies users" {
+    "$COFRECTL" cert client m1
+    "$COFRECTL" cert client m
+    start 1
+    is_peer m1
+    run ! is_peer m
+    node_stop 1
+    start 1 --trusted-ca-file ca.pem
+    run ! is_peer m1
+}
+
 @test "a finding reports a peer port that trusts the clients' CA" {
     local flags=(--trusted-ca-file copy.pem --listen-peer-urls "https://0.0.0.0:$(<"$DIR/1.peer")")
     findings() { curl -sf --cacert ca.pem --cert ann.pem --key ann.key "$(url_of 1)/v3/findings/list" -d '{}'; }
