@@ -1,6 +1,6 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
-.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness member-model model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls tsan crash flips \
+.PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness member-model model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls chains tsan crash flips \
   weather migration greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
@@ -219,10 +219,11 @@ $(ALL_FEATURES:%=test-%): test-%: e2e-programs
 	@$(if $(filter $* $(SHARES_$*),$(UNIT_MODULES)),$(MAKE) --no-print-directory unit-$*)
 	@$(if $(strip $(call e2e_of,$*)),BUILD=$(BUILD) tests/e2e.sh $(call e2e_of,$*))
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
+TLS_CHAINS := $(if $(shell command -v go),$(BUILD)/tls/chains)
 # All programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites do not build anything.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
-gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(MEMBER_RULES) $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(BUILD)/bench/load
+gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(MEMBER_RULES) $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(TLS_CHAINS) $(BUILD)/bench/load
 proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy
@@ -379,5 +380,11 @@ $(BUILD)/tls/probe $(BUILD)/tls/silent: $(BUILD)/tls/%: $(BUILD)/rel/tests/tls/%
 	$(call link,rel,-lssl $(CRYPTO) -ldl -lpthread)
 $(BUILD)/tls/hold: $(BUILD)/rel/tests/tls/hold.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
-tls: all $(BUILD)/tls/probe
-	@BUILD=$(abspath $(BUILD)) tests/tls/matrix.sh "$(ROWS)"
+tls: all $(BUILD)/tls/probe $(TLS_CHAINS)
+	@BUILD=$(abspath $(BUILD)) CHAINS=$(CHAINS) SEED=$(SEED) tests/tls/matrix.sh "$(ROWS)"
+# Compares the verdicts on generated certificate chains with etcd's: make chains CHAINS=n SEED=first. `make tls` includes it.
+$(BUILD)/tls/chains: $(wildcard tests/tls/chains/*.go)
+	$(SAY) GO $@
+	$(Q)export CGO_ENABLED=0 && go vet $^ && go build -trimpath -o $@ $^
+chains: all $(TLS_CHAINS)
+	@BUILD=$(abspath $(BUILD)) CHAINS=$(CHAINS) SEED=$(SEED) tests/tls/chains.sh

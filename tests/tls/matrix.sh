@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks which clients each TLS listener accepts. Each line of `rows` is tested with cofre, including
 # its log messages, and with etcd.
-#   tests/tls/matrix.sh [TEXT]         (only the rows with this text)
+#   tests/tls/matrix.sh [TEXT]         (only the rows with this text; without it, also chains.sh)
 # BUILD contains cofre and tls/probe. ETCD may name an etcd ("": run without etcd); else it is found or
 # built. A row counts once for each listener.
 set -euo pipefail
@@ -118,5 +118,11 @@ for ((i = 0; i < 50; i++)); do
     sleep 0.1
 done
 while read -r line; do fail "$line"; done <silent
+if [ -z "${1:-}" ]; then
+    ETCD=$ETCD "$here/chains.sh" >chains.out || fail "the generated chains"
+    cat chains.out
+    count=$(sed -n 's/^chains: \([0-9]*\) passed.*/\1/p' chains.out)
+    passed=$((passed + ${count:-0}))
+fi
 echo "tls: $passed passed, $failed failed"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]
