@@ -73,14 +73,14 @@ static void checks_force(struct world *w, uint32_t host)
 /* A copy may be given up after a removal, or for a recovered history that has
  * no place for it, or lacks some of its entries. */
 static void checks_give_up(const struct world *w, uint32_t host,
-                           const struct member_decision *d)
+                           const struct choice *d)
 {
     const struct data *own = &w->hosts[host].data;
     if (w->histories[own->history].removed & BIT(host)) {
         return;
     }
     const struct data *theirs =
-        d->host ? &w->hosts[d->host->report.member_id - 1].data : own;
+        d->source < HOSTS_MAX ? &w->hosts[d->source].data : own;
     if (w->history_count == 1) {
         model_fail("gives up its data without a recovery", host);
     }
@@ -103,8 +103,7 @@ static void checks_set_aside(const struct world *w, uint32_t host)
     }
 }
 
-void checks_action(struct world *w, uint32_t host,
-                   const struct member_decision *d)
+void checks_action(struct world *w, uint32_t host, const struct choice *d)
 {
     struct host *h = &w->hosts[host];
     if (d->action == MEMBER_FOLLOW || d->action == MEMBER_PLEDGE) {
@@ -145,7 +144,7 @@ static void checks_settle(struct world *w, uint8_t lost)
 /* Runs cofre-recover --yes, and again with --lost if it says so. */
 static bool checks_recover(struct world *w, uint32_t host, uint8_t lost)
 {
-    model_refusal[0] = '\0';
+    model_advised_lost = 0;
     model_begin_request(w, host, MEMBER_RECOVER, lost);
     checks_note_state(w);
     for (uint32_t round = 0; round < ROUNDS; round++) {
@@ -155,11 +154,7 @@ static bool checks_recover(struct world *w, uint32_t host, uint8_t lost)
             }
         }
     }
-    uint8_t advised = lost;
-    for (const char *at = strstr(model_refusal, "--lost");
-         at && (at = strchr(at, 'h')); at++) {
-        advised |= BIT(at[1] - '1');
-    }
+    uint8_t advised = lost | model_advised_lost;
     return w->hosts[host].recovers ||
            (advised != lost && checks_recover(w, host, advised));
 }
@@ -177,7 +172,6 @@ static bool checks_is_member(const struct world *w, uint32_t host)
 static void checks_remedy_without(struct world w, uint8_t lost)
 {
     bool has_leader = false, has_data = false;
-    memset(w.cut, 0, sizeof w.cut);
     checks_settle(&w, lost);
     EACH_NUMBER(i) {
         has_data |= checks_is_member(&w, i);
@@ -207,6 +201,7 @@ static void checks_remedy_without(struct world w, uint8_t lost)
 
 void checks_remedy(const struct world *w)
 {
+    static struct visited checked;
     uint8_t down = 0;
     EACH_NUMBER(i) {
         if (w->hosts[i].request) {
@@ -214,8 +209,18 @@ void checks_remedy(const struct world *w)
         }
         down |= w->hosts[i].runs ? 0 : BIT(i);
     }
-    checks_remedy_without(*w, 0);
+    /* States that differ only in their cuts and budgets have one result. */
+    struct {
+        struct world world;
+        struct layout layout;
+    } calm = {*w, layout};
+    memset(calm.world.cut, 0, sizeof calm.world.cut);
+    calm.world.faults_left = calm.world.commands_left = 0;
+    if (!visited_add(&checked, &calm, sizeof calm)) {
+        return;
+    }
+    checks_remedy_without(calm.world, 0);
     if (down) {
-        checks_remedy_without(*w, down);
+        checks_remedy_without(calm.world, down);
     }
 }

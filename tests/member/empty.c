@@ -18,7 +18,8 @@ enum settings { OWN, OTHER_TOKEN, OTHER_NAME_ALONE };
 
 /* All that the checks of a host depend on. */
 struct situation {
-    uint8_t host, host_count, voter_count, has_witness;
+    struct layout layout;
+    uint8_t host;
     struct sighting seen[HOSTS_MAX];
     uint8_t has_data[HOSTS_MAX];
     struct history_state histories[HISTORIES_MAX];
@@ -127,7 +128,7 @@ static void empty_check_host(const struct world *w, const struct situation *s)
     static struct member_list lists[HOSTS_MAX];
     static char token[] = FORMATION_DEFAULT_TOKEN;
     EACH_NUMBER(i) {
-        model_make_report(w, i, &s->seen[i], &lists[i], &reports[i]);
+        model_make_report(w->histories, i, &s->seen[i], &lists[i], &reports[i]);
         reports[i].token = reports[i].state == FORMATION_MEMBER ? token : NULL;
         reports[i].has_other_site = i >= layout.voter_count;
     }
@@ -154,10 +155,7 @@ void empty_check_hosts(const struct world *w)
         if (!w->hosts[host].runs || w->hosts[host].data.exists) {
             continue;
         }
-        struct situation s = {.host = (uint8_t)host,
-                              .host_count = (uint8_t)layout.host_count,
-                              .voter_count = (uint8_t)layout.voter_count,
-                              .has_witness = layout.has_witness};
+        struct situation s = {.layout = layout, .host = (uint8_t)host};
         memcpy(s.histories, w->histories, sizeof w->histories);
         EACH_NUMBER(i) {
             s.seen[i] = model_sight(w, host, i);

@@ -11,7 +11,8 @@ enum {
     HOSTS_MAX = 5,
     /* The first, one for each command, and one for the final remedy. */
     HISTORIES_MAX = 4,
-    NOBODY = 0, /* Host i is the member i + 1. */
+    LATE_MS = 60000, /* longer than every timeout */
+    NOBODY = 0,      /* Host i is the member i + 1. */
 };
 
 #define BIT(host) (1u << (host))
@@ -19,8 +20,7 @@ enum {
 
 /* The voters come first, and then the standbys. */
 struct layout {
-    uint32_t host_count, voter_count;
-    bool has_witness;
+    uint8_t host_count, voter_count, has_witness;
 };
 extern struct layout layout;
 
@@ -82,8 +82,32 @@ struct visited {
 };
 /* Returns whether the state is new. */
 bool visited_add(struct visited *v, const void *state, size_t size);
+/* The hash that represents a state in the set. It is never 0. */
+uint64_t visited_hash(const void *state, size_t size);
 
-/* hosts.c: the steps of the hosts. */
+/* views.c: the calls of the real code. */
+/* Everything that a host's view is built from. */
+struct knowledge {
+    struct sighting seen[HOSTS_MAX]; /* seen[host] is its own report */
+    struct sighting claim;           /* one that is arriving; zeroed: none */
+    struct history_state histories[HISTORIES_MAX];
+    struct layout layout;
+    uint8_t host;
+    uint8_t peers; /* the set of hosts to which Raft is connected */
+    uint8_t survivor, rejected_history, removal, is_store_denied;
+    uint8_t request, declared_lost, is_late;
+    uint8_t claimant, claim_lost;
+};
+/* A struct member_decision in the terms of the model. */
+struct choice {
+    uint8_t action, id;
+    uint8_t source; /* the host whose report is the evidence; HOSTS_MAX: none */
+    uint8_t history;      /* the one to follow or to reject */
+    uint8_t advised_lost; /* the hosts that a refusal names for --lost */
+};
+struct choice model_choose(const struct knowledge *k);
+/* Whether the view shows the other host as a separate cluster. */
+bool model_sees_conflict(const struct knowledge *k, uint32_t other);
 /* The memory for the lists of a report. */
 struct member_list {
     struct member list[HOSTS_MAX];
@@ -91,13 +115,15 @@ struct member_list {
 };
 /* The member that runs on a host, as a voter. */
 struct member model_member(uint32_t host);
+/* *r must be zeroed, or a result of an earlier call. It borrows from *all. */
+void model_make_report(const struct history_state *histories, uint32_t host,
+                       const struct sighting *s, struct member_list *all,
+                       struct formation_report *r);
+
+/* hosts.c: the steps of the hosts. */
 /* What `from` learns by asking `host` now. */
 struct sighting model_sight(const struct world *w, uint32_t from,
                             uint32_t host);
-/* *r must be zeroed, or a result of an earlier call. It borrows from *all. */
-void model_make_report(const struct world *w, uint32_t host,
-                       const struct sighting *s, struct member_list *all,
-                       struct formation_report *r);
 bool model_is_linked(const struct world *w, uint32_t a, uint32_t b);
 bool model_has_leader(const struct world *w, uint32_t host);
 void model_stop(struct world *w, uint32_t host);
@@ -116,11 +142,10 @@ bool model_has_source(const struct world *w, uint32_t host);
 void model_catch_up(struct world *w, uint32_t host);
 /* Whether the host reports the other one as a separate cluster. */
 bool model_reports_conflict(struct world *w, uint32_t host, uint32_t other);
-extern char model_refusal[512]; /* the text of the last one */
+extern uint8_t model_advised_lost; /* by the last refusal */
 
 /* checks.c */
-void checks_action(struct world *w, uint32_t host,
-                   const struct member_decision *d);
+void checks_action(struct world *w, uint32_t host, const struct choice *d);
 void checks_note_state(struct world *w); /* after each step */
 void checks_remedy(const struct world *w);
 

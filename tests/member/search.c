@@ -34,8 +34,8 @@ static uint32_t depth;
 
 void model_fail(const char *text, uint32_t host)
 {
-    printf("FAILED with %" PRIu32 " voters, %" PRIu32 " standbys%s:\n",
-           layout.voter_count, layout.host_count - layout.voter_count,
+    printf("FAILED with %d voters, %d standbys%s:\n", layout.voter_count,
+           layout.host_count - layout.voter_count,
            layout.has_witness ? " and a witness" : "");
     for (uint32_t i = 0; i < depth; i++) {
         printf("  %s %" PRIx32 " %" PRIx32 "\n", path[i].text, path[i].a,
@@ -57,7 +57,9 @@ static void search_visit(struct world *w);
         struct world next = *w;                    \
         path[depth++] = (struct step){text, a, b}; \
         change;                                    \
-        search_visit(&next);                       \
+        if (memcmp(&next, w, sizeof next) != 0) {  \
+            search_visit(&next);                   \
+        }                                          \
         depth--;                                   \
     } while (0)
 
@@ -243,7 +245,8 @@ int main(int argc, char **argv)
         for (uint32_t voters = 1; voters <= hosts; voters++) {
             for (uint32_t witness = 0; witness <= (voters % 2 == 0);
                  witness++) {
-                layout = (struct layout){hosts, voters, witness};
+                layout = (struct layout){(uint8_t)hosts, (uint8_t)voters,
+                                         (uint8_t)witness};
                 uint64_t count = search_layout(faults, commands);
                 printf("%" PRIu32 " voters, %" PRIu32 " standbys%s: %" PRIu64
                        " states\n",

@@ -1,10 +1,12 @@
 /* A set of states, by their 64-bit hashes. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/mem.h"
-#include "base/rng.h"
 #include "model.h"
+
+enum { HUGE_PAGE_SIZE = 2 << 20 };
 
 static bool visited_insert(struct visited *v, uint64_t hash)
 {
@@ -20,8 +22,13 @@ static bool visited_insert(struct visited *v, uint64_t hash)
 static void visited_grow(struct visited *v)
 {
     uint64_t *old = v->slots, old_capacity = v->capacity;
-    v->capacity = old_capacity ? 2 * old_capacity : 1024;
-    v->slots = mem_zalloc(v->capacity * sizeof *old);
+    v->capacity =
+        old_capacity ? 2 * old_capacity : HUGE_PAGE_SIZE / sizeof *old;
+    /* With small pages, nearly every lookup would miss the TLB. */
+    size_t size = v->capacity * sizeof *old;
+    v->slots = mem_check(aligned_alloc(HUGE_PAGE_SIZE, size));
+    madvise(v->slots, size, MADV_HUGEPAGE);
+    memset(v->slots, 0, size);
     for (uint64_t i = 0; i < old_capacity; i++) {
         if (old[i]) {
             visited_insert(v, old[i]);
@@ -30,22 +37,37 @@ static void visited_grow(struct visited *v)
     free(old);
 }
 
+/* Both halves of the product, so that every bit of a factor affects most bits.
+ */
+static uint64_t visited_mix(uint64_t a, uint64_t b)
+{
+    __uint128_t product = (__uint128_t)(a ^ UINT64_C(0x9e3779b97f4a7c15)) *
+                          (b ^ UINT64_C(0xbf58476d1ce4e5b9));
+    return (uint64_t)product ^ (uint64_t)(product >> 64);
+}
+
+uint64_t visited_hash(const void *state, size_t size)
+{
+    const char *at = state;
+    uint64_t words[2], hash = size;
+    for (; size >= sizeof words; size -= sizeof words, at += sizeof words) {
+        memcpy(words, at, sizeof words);
+        hash = visited_mix(words[0], words[1] ^ hash);
+    }
+    if (size) {
+        memset(words, 0, sizeof words);
+        memcpy(words, at, size);
+        hash = visited_mix(words[0], words[1] ^ hash);
+    }
+    return visited_mix(hash, 0) | UINT64_C(1) << 63;
+}
+
 bool visited_add(struct visited *v, const void *state, size_t size)
 {
-    struct rng mixer = {0};
-    for (size_t at = 0; at < size; at += 8) {
-        uint64_t word = 0;
-        if (size - at >= 8) {
-            memcpy(&word, (const char *)state + at, 8);
-        } else {
-            memcpy(&word, (const char *)state + at, size - at);
-        }
-        mixer.state = rng_next(&mixer) ^ word;
-    }
-    if (v->count * 2 >= v->capacity) {
+    if (v->count * 4 >= v->capacity * 3) {
         visited_grow(v);
     }
-    bool is_new = visited_insert(v, rng_next(&mixer) | UINT64_C(1) << 63);
+    bool is_new = visited_insert(v, visited_hash(state, size));
     v->count += is_new;
     return is_new;
 }
