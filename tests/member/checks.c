@@ -70,13 +70,22 @@ static void checks_force(struct world *w, uint32_t host)
     }
 }
 
+/* A standby may leave the old cluster, and then follow a recovery. */
+static bool checks_is_removed(const struct world *w, uint32_t host)
+{
+    const struct data *own = &w->hosts[host].data;
+    return (w->histories[own->history].removed |
+            w->histories[own->branch].removed) &
+           BIT(host);
+}
+
 /* A copy may be given up after a removal, or for a recovered history that has
  * no place for it, or lacks some of its entries. */
 static void checks_give_up(const struct world *w, uint32_t host,
                            const struct choice *d)
 {
     const struct data *own = &w->hosts[host].data;
-    if (w->histories[own->history].removed & BIT(host)) {
+    if (checks_is_removed(w, host)) {
         return;
     }
     const struct data *theirs =
@@ -162,10 +171,7 @@ static bool checks_recover(struct world *w, uint32_t host, uint8_t lost)
 static bool checks_is_member(const struct world *w, uint32_t host)
 {
     const struct host *h = &w->hosts[host];
-    return h->runs && h->data.exists &&
-           !((w->histories[h->data.history].removed |
-              w->histories[h->data.branch].removed) &
-             BIT(host));
+    return h->runs && h->data.exists && !checks_is_removed(w, host);
 }
 
 /* Hosts without data join whichever cluster has a leader. */

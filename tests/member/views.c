@@ -9,6 +9,7 @@ enum {
     CACHE_SLOTS = 1 << 20,
 };
 
+/* Each ends with the ID of its member. */
 static char names[HOSTS_MAX][3] = {"h1", "h2", "h3", "h4", "h5"};
 
 static struct history model_history(const struct history_state *histories,
@@ -99,12 +100,17 @@ void model_make_report(const struct history_state *histories, uint32_t host,
     r->last_term = r->lineage.epochs[r->lineage.count - 1].term;
 }
 
-static void model_list_names(uint8_t hosts, char ret[MEMBER_TEXT_SIZE])
+/* As a refusal advises it: by ID if the host with the command does not list the
+ * member. */
+static void model_list_names(const struct members *ms, uint8_t hosts,
+                             char ret[MEMBER_TEXT_SIZE])
 {
     *ret = '\0';
     EACH_NUMBER(i) {
         if (hosts & BIT(i)) {
-            ret = stpcpy(stpcpy(ret, names[i]), ",");
+            const char *id = names[i] + 1;
+            ret = stpcpy(stpcpy(ret, members_find(ms, i + 1) ? names[i] : id),
+                         ",");
         }
     }
 }
@@ -142,7 +148,7 @@ static const struct member_view *model_make_view(const struct knowledge *k)
         .request_ms = k->is_late ? LATE_MS : 0,
         .copy_age = "",
     };
-    model_list_names(k->declared_lost, v.request.lost);
+    model_list_names(&own.members, k->declared_lost, v.request.lost);
     EACH_NUMBER(i) {
         if (i != k->host) {
             struct member_host *o = &others[v.host_count++];
@@ -159,7 +165,7 @@ static const struct member_view *model_make_view(const struct knowledge *k)
     if (k->claim.contact == MEMBER_REPORTED) {
         model_make_report(k->histories, k->claimant, &k->claim, &claim_list,
                           &claim);
-        model_list_names(k->claim_lost, claim_lost);
+        model_list_names(&claim.members, k->claim_lost, claim_lost);
         v.claim = &claim;
         v.claim_lost = claim_lost;
     }
@@ -172,8 +178,8 @@ static uint8_t model_parse_advice(struct buf *text)
     uint8_t hosts = 0;
     buf_append(text, "", 1);
     for (const char *at = strstr((const char *)text->data, "--lost");
-         at && (at = strchr(at, 'h')); at++) {
-        hosts |= BIT(at[1] - '1');
+         at && (at = strpbrk(at, "12345")); at++) {
+        hosts |= BIT(*at - '1');
     }
     return hosts;
 }
