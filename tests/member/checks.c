@@ -16,9 +16,6 @@ void checks_note_state(struct world *w)
         bool is_released =
             !h->data.exists || (h->data.survivor && model_has_leader(w, i));
         EACH_NUMBER(k) {
-            if (h->request && !model_is_linked(w, i, k)) {
-                h->missed |= BIT(k);
-            }
             if (is_released) {
                 w->hosts[k].agreed &= ~BIT(i);
                 w->hosts[k].missed |= w->hosts[k].claims ? BIT(i) : 0;
@@ -40,7 +37,9 @@ static void checks_force(struct world *w, uint32_t host)
     uint8_t removed = w->histories[h->data.branch].removed, present = 0;
     EACH_NUMBER(i) {
         const struct data *other = &w->hosts[i].data;
-        if (h->missed & BIT(i) || removed & BIT(i) || !other->exists) {
+        bool is_absent = h->missed & BIT(i) || !model_is_linked(w, host, i) ||
+                         h->seen[i].contact == MEMBER_SILENT;
+        if (is_absent || removed & BIT(i) || !other->exists) {
             continue;
         }
         present |= BIT(i);

@@ -13,49 +13,46 @@ bool model_is_linked(const struct world *w, uint32_t a, uint32_t b)
     return w->hosts[a].runs && w->hosts[b].runs && !(w->cut[a] & BIT(b));
 }
 
-static bool model_replicates(const struct world *w, uint32_t a, uint32_t b)
-{
-    const struct data *x = &w->hosts[a].data, *y = &w->hosts[b].data;
-    return model_is_linked(w, a, b) && x->exists && y->exists &&
-           x->history == y->history;
-}
-
-/* The hosts with which it replicates, including itself. */
+/* The set of hosts with which it replicates, including itself. */
 static uint32_t model_peers(const struct world *w, uint32_t host)
 {
+    const struct host *own = &w->hosts[host];
     uint32_t peers = 0;
     EACH_NUMBER(i) {
-        peers |= (uint32_t)model_replicates(w, host, i) << i;
+        const struct host *h = &w->hosts[i];
+        bool is_peer =
+            h->runs & h->data.exists & (h->data.history == own->data.history);
+        peers |= (uint32_t)is_peer << i;
     }
-    return peers;
+    return peers & BIT(host) ? peers & ~w->cut[host] : 0;
 }
 
 static bool model_can_lead(const struct world *w, uint32_t host)
 {
     const struct data *own = &w->hosts[host].data;
-    uint32_t voters = w->histories[own->history].voters, votes = 0;
-    bool has_witness = layout.has_witness && own->history == 0;
-    bool is_newest = true;
-    EACH_NUMBER(i) {
-        bool is_voter = voters & BIT(i);
-        bool has_more = w->hosts[i].data.length > own->length;
-        votes += is_voter && model_replicates(w, host, i) && !has_more;
-        is_newest &= !is_voter || !has_more;
+    uint32_t voters = w->histories[own->history].voters, ahead = 0;
+    if (own->branch != own->history || own->store == STORE_ASIDE) {
+        return false;
     }
-    votes += has_witness && is_newest && !w->is_witness_revoked;
-    return voters & BIT(host) && own->branch == own->history &&
-           own->store != STORE_ASIDE &&
-           votes * 2 > (uint32_t)__builtin_popcount(voters) + has_witness;
+    EACH_NUMBER(i) {
+        ahead |= (uint32_t)(w->hosts[i].data.length > own->length) << i;
+    }
+    bool has_witness = layout.has_witness && own->history == 0;
+    uint32_t votes = __builtin_popcount(voters & model_peers(w, host) & ~ahead);
+    votes += has_witness && !(voters & ahead) && !w->is_witness_revoked;
+    return votes * 2 > (uint32_t)__builtin_popcount(voters) + has_witness;
 }
 
 /* HOSTS_MAX: the host hears none. */
 static uint32_t model_find_leader(const struct world *w, uint32_t host)
 {
     const struct history_state *h = &w->histories[w->hosts[host].data.history];
-    EACH_NUMBER(i) {
-        if ((h->voters | h->standbys) & BIT(host) &&
-            model_replicates(w, host, i) && model_can_lead(w, i)) {
-            return i;
+    if ((h->voters | h->standbys) & BIT(host)) {
+        uint32_t candidates = h->voters & model_peers(w, host);
+        EACH_NUMBER(i) {
+            if (candidates & BIT(i) && model_can_lead(w, i)) {
+                return i;
+            }
         }
     }
     return HOSTS_MAX;
@@ -69,9 +66,9 @@ bool model_has_leader(const struct world *w, uint32_t host)
 bool model_has_source(const struct world *w, uint32_t host)
 {
     uint8_t removed = w->histories[w->hosts[host].data.history].removed;
+    uint32_t peers = removed & BIT(host) ? 0 : model_peers(w, host) & ~removed;
     EACH_NUMBER(i) {
-        if (model_replicates(w, host, i) && !(removed & (BIT(host) | BIT(i))) &&
-            w->hosts[i].data.store == STORE_INTACT) {
+        if (peers & BIT(i) && w->hosts[i].data.store == STORE_INTACT) {
             return true;
         }
     }
@@ -79,11 +76,13 @@ bool model_has_source(const struct world *w, uint32_t host)
 }
 
 /* Notes that the commands that already have a report of the host have missed
- * its latest change. */
+ * its latest change. Before a claim this does not matter, because the claim
+ * discards all reports. */
 static void model_outdate_reports(struct world *w, uint32_t host)
 {
     EACH_NUMBER(i) {
-        if (w->hosts[i].seen[host].contact == MEMBER_REPORTED) {
+        if (w->hosts[i].claims &&
+            w->hosts[i].seen[host].contact == MEMBER_REPORTED) {
             w->hosts[i].missed |= BIT(host);
         }
     }
@@ -164,6 +163,7 @@ void model_begin_request(struct world *w, uint32_t host,
 void model_stop(struct world *w, uint32_t host)
 {
     model_end_request(w, host);
+    model_outdate_reports(w, host);
     w->hosts[host].runs = w->hosts[host].removal = 0;
 }
 
@@ -200,7 +200,7 @@ struct connections {
 static uint64_t model_connected_ms(void *ctx, uint64_t id)
 {
     const struct connections *c = ctx;
-    return model_replicates(c->world, c->host, (uint32_t)id - 1) ? LATE_MS : 0;
+    return model_peers(c->world, c->host) & BIT(id - 1) ? LATE_MS : 0;
 }
 
 static void model_remove(struct world *w, uint32_t host, uint64_t id)
@@ -227,7 +227,7 @@ static void model_remove(struct world *w, uint32_t host, uint64_t id)
     }
 }
 
-static void model_forget_reports(struct host *h)
+void model_forget_reports(struct host *h)
 {
     EACH_NUMBER(i) {
         if (h->seen[i].contact != MEMBER_SILENT) {
@@ -325,6 +325,12 @@ void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late)
             model_decide(w, other, w->hosts[other].seen, host, false);
         }
         h->seen[other] = model_sight(w, host, other);
+        if (h->seen[other].has_leader &&
+            h->seen[other].data.branch == h->data.history &&
+            h->data.branch == h->data.history) {
+            h->seen[other].data.length = ANY_LENGTH;
+        }
+        h->missed &= ~BIT(other);
     }
     model_decide(w, host, h->seen, HOSTS_MAX, is_late);
 }

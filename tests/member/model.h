@@ -12,7 +12,10 @@ enum {
     /* The first, one for each command, and one for the final remedy. */
     HISTORIES_MAX = 4,
     LATE_MS = 60000, /* longer than every timeout */
-    NOBODY = 0,      /* Host i is the member i + 1. */
+    /* A command does not remember the length of a log that has a leader,
+     * because no decision depends on it. views.c checks that. */
+    ANY_LENGTH = UINT8_MAX,
+    NOBODY = 0, /* Host i is the member i + 1. */
 };
 
 #define BIT(host) (1u << (host))
@@ -51,8 +54,9 @@ struct host {
     uint8_t request, claims;
     uint8_t declared_lost; /* the set of hosts in --lost */
     struct sighting seen[HOSTS_MAX];
-    /* For the checks: the hosts that were down, cut off or changed at some time
-     * during the command, and those that took part in this host's recovery. */
+    /* For the checks: the hosts that have stopped or changed since they last
+     * responded to its claim, and those that took part in this host's recovery.
+     */
     uint8_t missed, agreed;
     /* It has had a report or a claim since it began to follow a recovery. */
     uint8_t has_met_history;
@@ -84,6 +88,9 @@ struct visited {
 bool visited_add(struct visited *v, const void *state, size_t size);
 /* The hash that represents a state in the set. It is never 0. */
 uint64_t visited_hash(const void *state, size_t size);
+bool visited_add_hash(struct visited *v, uint64_t hash);
+/* Begins to load the memory that visited_add_hash() will need. */
+void visited_prefetch(const struct visited *v, uint64_t hash);
 
 /* views.c: the calls of the real code. */
 /* Everything that a host's view is built from. */
@@ -131,6 +138,8 @@ void model_start(struct world *w, uint32_t host);
 void model_begin_request(struct world *w, uint32_t host,
                          enum member_request_kind kind, uint8_t declared_lost);
 void model_end_request(struct world *w, uint32_t host);
+/* The results become unknown, except for the failures. */
+void model_forget_reports(struct host *h);
 /* A host with a request asks another one, and decides. `is_late`: the request
  * has waited long enough to be refused. */
 void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late);

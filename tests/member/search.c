@@ -15,6 +15,7 @@ enum {
     FAULTS_MAX = 2,
     COMMANDS_MAX = HISTORIES_MAX - 2,
     DEPTH_MAX = 4096,
+    PENDING_MAX = 16 * DEPTH_MAX,
     /* With more hosts, a round of requests is one step, or the states would not
        fit in memory. */
     INTERLEAVED_HOSTS_MAX = 3,
@@ -31,6 +32,15 @@ static struct step {
     uint32_t a, b; /* hosts, or a set of hosts */
 } path[DEPTH_MAX];
 static uint32_t depth;
+
+/* The successors of the states on the path. All those of one state are computed
+ * before any is looked up, so that their cache misses overlap. */
+static struct successor {
+    struct world world;
+    struct step step;
+    uint64_t hash;
+} pending[PENDING_MAX];
+static uint32_t pending_count;
 
 void model_fail(const char *text, uint32_t host)
 {
@@ -49,16 +59,28 @@ void model_fail(const char *text, uint32_t host)
     exit(1);
 }
 
-static void search_visit(struct world *w);
+/* Adds the result of the last step on the path. */
+static void search_push(struct world *w)
+{
+    if (depth == DEPTH_MAX || pending_count == PENDING_MAX) {
+        model_fail("has a longer run than the search can follow", HOSTS_MAX);
+    }
+    checks_note_state(w);
+    struct successor *s = &pending[pending_count++];
+    s->world = *w;
+    s->step = path[depth - 1];
+    s->hash = visited_hash(w, sizeof *w);
+    visited_prefetch(&visited, s->hash);
+}
 
-/* Runs `change` on a copy of *w, named `next`, and searches on from there. */
+/* Runs `change` on a copy of *w, named `next`, which becomes a successor. */
 #define STEP(text, a, b, change)                   \
     do {                                           \
         struct world next = *w;                    \
         path[depth++] = (struct step){text, a, b}; \
         change;                                    \
         if (memcmp(&next, w, sizeof next) != 0) {  \
-            search_visit(&next);                   \
+            search_push(&next);                    \
         }                                          \
         depth--;                                   \
     } while (0)
@@ -118,33 +140,79 @@ static void search_faults(const struct world *w)
     }
 }
 
-static void search_command(struct world *w, uint32_t host,
-                           enum member_request_kind kind, uint8_t lost)
+/* The number of different steps that a running command can take. */
+static uint32_t search_count_asks(enum member_request_kind kind)
 {
-    w->commands_left--;
+    return kind == MEMBER_RECOVER && layout.host_count <= INTERLEAVED_HOSTS_MAX
+               ? layout.host_count
+               : 1;
+}
+
+/* cofre-leave needs no reports, so it only decides. */
+static void search_ask(struct world *w, uint32_t host, uint32_t other)
+{
+    if (w->hosts[host].request == MEMBER_LEAVE) {
+        model_ask(w, host, host, false);
+    } else if (layout.host_count <= INTERLEAVED_HOSTS_MAX) {
+        model_ask(w, host, other, false);
+    } else {
+        EACH_NUMBER(i) {
+            if (w->hosts[host].request) {
+                model_ask(w, host, i, false);
+            }
+        }
+    }
+}
+
+/* A command begins with its first step that changes anything. Until then, no
+ * host could notice it, so an earlier beginning would add no behavior. */
+static void search_begin(struct world *w, uint32_t host,
+                         enum member_request_kind kind, uint8_t lost,
+                         uint32_t other)
+{
+    const struct world before = *w;
     model_begin_request(w, host, kind, lost);
+    search_ask(w, host, other);
+    struct world effect = *w;
+    effect.hosts[host].request = effect.hosts[host].declared_lost = 0;
+    if (memcmp(&effect, &before, sizeof effect) == 0) {
+        *w = before;
+    } else {
+        w->commands_left--;
+    }
+}
+
+/* Whether the host has begun a recovery of which a trace remains. For other
+ * hosts, --lost has no effect. */
+static bool search_is_survivor(const struct world *w, uint32_t host)
+{
+    bool has_pledge = false;
+    EACH_NUMBER(i) {
+        has_pledge |= w->hosts[i].data.survivor == host + 1;
+    }
+    return has_pledge || w->hosts[host].claims || w->hosts[host].agreed;
 }
 
 /* Any command may be run on any host at any time. */
 static void search_commands(const struct world *w, uint32_t host)
 {
-    STEP("cofre-leave", host, 0, search_command(&next, host, MEMBER_LEAVE, 0));
-    STEP("cofre-recover --yes", host, 0,
-         search_command(&next, host, MEMBER_RECOVER, 0));
-    EACH_NUMBER(i) {
-        /* For other hosts, the option has no effect. */
-        if (i != host && (w->hosts[i].claims || w->hosts[i].agreed)) {
-            STEP("cofre-recover --yes --lost", host, i,
-                 search_command(&next, host, MEMBER_RECOVER, (uint8_t)BIT(i)));
-        }
-    }
-}
-
-static void search_ask_all(struct world *w, uint32_t host)
-{
-    EACH_NUMBER(i) {
-        if (w->hosts[host].request) {
-            model_ask(w, host, i, false);
+    static const char *const with_lost[HOSTS_MAX] = {
+        "cofre-recover --yes --lost 0, ask",
+        "cofre-recover --yes --lost 1, ask",
+        "cofre-recover --yes --lost 2, ask",
+        "cofre-recover --yes --lost 3, ask",
+        "cofre-recover --yes --lost 4, ask"};
+    STEP("cofre-leave", host, 0, search_begin(&next, host, MEMBER_LEAVE, 0, 0));
+    for (uint32_t other = 0; other < search_count_asks(MEMBER_RECOVER);
+         other++) {
+        STEP("cofre-recover --yes, ask", host, other,
+             search_begin(&next, host, MEMBER_RECOVER, 0, other));
+        EACH_NUMBER(i) {
+            if (i != host && search_is_survivor(w, i)) {
+                STEP(with_lost[i], host, other,
+                     search_begin(&next, host, MEMBER_RECOVER, (uint8_t)BIT(i),
+                                  other));
+            }
         }
     }
 }
@@ -160,36 +228,21 @@ static void search_host(const struct world *w, uint32_t host)
         return;
     }
     STEP("catch up", host, 0, model_catch_up(&next, host));
-    if (h->request == MEMBER_NO_REQUEST) {
-        STEP("look", host, 0, model_look(&next, host));
-    } else {
+    if (h->request) {
         STEP("give up the command", host, 0, model_end_request(&next, host));
-    }
-    if (h->request == MEMBER_LEAVE) {
-        STEP("decide", host, 0, model_ask(&next, host, host, false));
-    } else if (h->request && layout.host_count > INTERLEAVED_HOSTS_MAX) {
-        STEP("ask all", host, 0, search_ask_all(&next, host));
-    } else if (h->request) {
-        EACH_NUMBER(i) {
-            STEP("ask", host, i, model_ask(&next, host, i, false));
+        for (uint32_t i = 0; i < search_count_asks(h->request); i++) {
+            STEP("ask", host, i, search_ask(&next, host, i));
         }
+        return;
     }
+    STEP("look", host, 0, model_look(&next, host));
     if (w->commands_left) {
         search_commands(w, host);
     }
 }
 
-static void search_visit(struct world *w)
+static void search_expand(const struct world *w)
 {
-    checks_note_state(w);
-    if (!visited_add(&visited, w, sizeof *w)) {
-        return;
-    }
-    if (depth + 1 >= DEPTH_MAX) {
-        model_fail("has a longer run than the search can follow", HOSTS_MAX);
-    }
-    checks_remedy(w);
-    empty_check_hosts(w);
     EACH_NUMBER(i) {
         search_host(w, i);
     }
@@ -197,6 +250,22 @@ static void search_visit(struct world *w)
     if (w->faults_left) {
         search_faults(w);
     }
+}
+
+static void search_visit(const struct world *w)
+{
+    uint32_t first = pending_count;
+    checks_remedy(w);
+    empty_check_hosts(w);
+    search_expand(w);
+    for (uint32_t i = first; i < pending_count; i++) {
+        if (visited_add_hash(&visited, pending[i].hash)) {
+            path[depth++] = pending[i].step;
+            search_visit(&pending[i].world);
+            depth--;
+        }
+    }
+    pending_count = first;
 }
 
 /* At first, any of the hosts may lack the last entry. */
@@ -224,7 +293,9 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
         }
         path[0] = (struct step){"behind", behind, 0};
         depth = 1;
-        search_visit(&w);
+        if (visited_add(&visited, &w, sizeof w)) {
+            search_visit(&w);
+        }
     }
     return visited.count;
 }

@@ -6,6 +6,8 @@
 enum {
     CLUSTER_ID = 7,
     FIRST_HISTORY_ID = 100,
+    /* The last entry of the first state, and two removals. */
+    EXTRA_ENTRIES_MAX = 3,
     CACHE_SLOTS = 1 << 20,
 };
 
@@ -203,6 +205,31 @@ static struct choice model_call_decide(const struct knowledge *k)
     return c;
 }
 
+/* Decides with the shortest and with the longest logs that ANY_LENGTH may stand
+ * for. */
+static struct choice model_decide_for_any_length(const struct knowledge *k)
+{
+    struct knowledge shortest = *k, longest = *k;
+    EACH_NUMBER(i) {
+        const struct data *d = &k->seen[i].data;
+        if (d->length == ANY_LENGTH) {
+            uint8_t length =
+                d->branch ? k->histories[d->branch].parent_length + 2 : 1;
+            shortest.seen[i].data.length = length;
+            longest.seen[i].data.length = length + EXTRA_ENTRIES_MAX;
+        }
+    }
+    const struct choice c = model_call_decide(&shortest);
+    if (memcmp(&shortest, &longest, sizeof longest) != 0) {
+        const struct choice other = model_call_decide(&longest);
+        if (memcmp(&c, &other, sizeof c) != 0) {
+            model_fail("decides by a length that the model has dropped",
+                       k->host);
+        }
+    }
+    return c;
+}
+
 /* member_decide() is pure, and its view is built from *k alone, so a result can
  * be used again. */
 struct choice model_choose(const struct knowledge *k)
@@ -215,7 +242,7 @@ struct choice model_choose(const struct knowledge *k)
     size_t at = hash % CACHE_SLOTS;
     if (cache[at].hash != hash) {
         cache[at].hash = hash;
-        cache[at].choice = model_call_decide(k);
+        cache[at].choice = model_decide_for_any_length(k);
     }
     return cache[at].choice;
 }

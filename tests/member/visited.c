@@ -62,12 +62,24 @@ uint64_t visited_hash(const void *state, size_t size)
     return visited_mix(hash, 0) | UINT64_C(1) << 63;
 }
 
-bool visited_add(struct visited *v, const void *state, size_t size)
+void visited_prefetch(const struct visited *v, uint64_t hash)
+{
+    if (v->capacity) {
+        __builtin_prefetch(&v->slots[hash & (v->capacity - 1)]);
+    }
+}
+
+bool visited_add_hash(struct visited *v, uint64_t hash)
 {
     if (v->count * 4 >= v->capacity * 3) {
         visited_grow(v);
     }
-    bool is_new = visited_insert(v, visited_hash(state, size));
+    bool is_new = visited_insert(v, hash);
     v->count += is_new;
     return is_new;
+}
+
+bool visited_add(struct visited *v, const void *state, size_t size)
+{
+    return visited_add_hash(v, visited_hash(state, size));
 }
