@@ -7,21 +7,40 @@
 /* Enough for a claim, the pledges and the decision. */
 enum { ROUNDS = 4 };
 
+/* The states whose remedy has been checked, before and after they settle. */
+static struct visited calm_states, settled_states;
+
 void checks_note_state(struct world *w)
 {
+    struct record *r = &w->record;
+    uint32_t released = 0;
     EACH_NUMBER(i) {
-        struct host *h = &w->hosts[i];
+        const struct data *d = &w->hosts[i].data;
         /* The old cluster works again only if a host that the operator has
          * declared lost is running. */
-        bool is_released =
-            !h->data.exists || (h->data.survivor && model_has_leader(w, i));
-        EACH_NUMBER(k) {
-            if (is_released) {
-                w->hosts[k].agreed &= ~BIT(i);
-                w->hosts[k].missed |= w->hosts[k].claims ? BIT(i) : 0;
-            }
+        if (!d->exists || (d->survivor && model_has_leader(w, i))) {
+            released |= BIT(i);
+        }
+        /* checks_force() no longer reads the bit in these cases. */
+        if (d->history == d->branch || r->declared_lost) {
+            r->unmet &= ~BIT(i);
         }
     }
+    EACH_NUMBER(i) {
+        r->agreed[i] &= ~released;
+        r->missed[i] |= w->hosts[i].claims ? released : 0;
+    }
+}
+
+uint64_t checks_rank(const struct record *r)
+{
+    uint32_t all = BIT(HOSTS_MAX) - 1;
+    uint64_t rank = r->unmet << HOSTS_MAX | (all & ~r->declared_lost);
+    EACH_NUMBER(i) {
+        rank = rank << HOSTS_MAX | r->agreed[i];
+        rank = rank << HOSTS_MAX | (all & ~r->missed[i]);
+    }
+    return rank;
 }
 
 /* The history from which the host has recovered, or is about to. */
@@ -37,8 +56,9 @@ static void checks_force(struct world *w, uint32_t host)
     uint8_t removed = w->histories[h->data.branch].removed, present = 0;
     EACH_NUMBER(i) {
         const struct data *other = &w->hosts[i].data;
-        bool is_absent = h->missed & BIT(i) || !model_is_linked(w, host, i) ||
-                         h->seen[i].contact == MEMBER_SILENT;
+        bool is_absent = w->record.missed[host] & BIT(i) ||
+                         !model_is_linked(w, host, i) ||
+                         w->seen[host][i].contact == MEMBER_SILENT;
         if (is_absent || removed & BIT(i) || !other->exists) {
             continue;
         }
@@ -49,23 +69,23 @@ static void checks_force(struct world *w, uint32_t host)
         }
     }
     EACH_NUMBER(i) {
-        if (i != host && w->hosts[i].agreed & present &&
+        if (i != host && w->record.agreed[i] & present &&
             checks_ended_history(w, i) == h->data.history &&
-            !(w->declared_lost & (BIT(i) | BIT(host)))) {
+            !(w->record.declared_lost & (BIT(i) | BIT(host)))) {
             model_fail("begins a second recovery", host);
         }
     }
-    if (h->data.history != h->data.branch && !h->has_met_history &&
-        w->declared_lost == 0) {
+    if (h->data.history != h->data.branch && w->record.unmet & BIT(host) &&
+        w->record.declared_lost == 0) {
         model_fail("recovers again before it has met the recovered host", host);
     }
     if (model_has_leader(w, host)) {
         model_fail("recovers a cluster that has a leader", host);
     }
-    h->agreed = 0;
+    w->record.agreed[host] = 0;
     EACH_NUMBER(i) {
         bool is_peer = w->hosts[i].data.history == h->data.history;
-        h->agreed |= is_peer ? present & BIT(i) : 0;
+        w->record.agreed[host] |= is_peer ? present & BIT(i) : 0;
     }
 }
 
@@ -113,12 +133,12 @@ static void checks_set_aside(const struct world *w, uint32_t host)
 
 void checks_action(struct world *w, uint32_t host, const struct choice *d)
 {
-    struct host *h = &w->hosts[host];
-    if (d->action == MEMBER_FOLLOW || d->action == MEMBER_PLEDGE) {
-        h->has_met_history =
-            d->action == MEMBER_PLEDGE && h->data.history != h->data.branch;
+    if (d->action == MEMBER_FOLLOW) {
+        w->record.unmet |= BIT(host);
+    } else if (d->action == MEMBER_PLEDGE) {
+        w->record.unmet &= ~BIT(host);
     } else if (d->action == MEMBER_CLAIM) {
-        w->declared_lost |= w->hosts[host].declared_lost;
+        w->record.declared_lost |= w->hosts[host].declared_lost;
     } else if (d->action == MEMBER_SET_STORE_ASIDE) {
         checks_set_aside(w, host);
     } else if (d->action == MEMBER_FORCE) {
@@ -178,6 +198,12 @@ static void checks_remedy_without(struct world w, uint8_t lost)
 {
     bool has_leader = false, has_data = false;
     checks_settle(&w, lost);
+    /* The hosts that are still down are those in `lost`, or have just stopped.
+     */
+    if (!visited_add(&settled_states, model_hash(&w) + 2 * lost,
+                     checks_rank(&w.record))) {
+        return;
+    }
     EACH_NUMBER(i) {
         has_data |= checks_is_member(&w, i);
         has_leader |= model_has_leader(&w, i);
@@ -206,7 +232,6 @@ static void checks_remedy_without(struct world w, uint8_t lost)
 
 void checks_remedy(const struct world *w)
 {
-    static struct visited checked;
     uint8_t down = 0;
     EACH_NUMBER(i) {
         if (w->hosts[i].request) {
@@ -215,17 +240,21 @@ void checks_remedy(const struct world *w)
         down |= w->hosts[i].runs ? 0 : BIT(i);
     }
     /* States that differ only in their cuts and budgets have one result. */
-    struct {
-        struct world world;
-        struct layout layout;
-    } calm = {*w, layout};
-    memset(calm.world.cut, 0, sizeof calm.world.cut);
-    calm.world.faults_left = calm.world.commands_left = 0;
-    if (!visited_add(&checked, &calm, sizeof calm)) {
+    struct world calm = *w;
+    memset(calm.cut, 0, sizeof calm.cut);
+    if (!visited_add(&calm_states, model_hash(&calm),
+                     checks_rank(&w->record))) {
         return;
     }
-    checks_remedy_without(calm.world, 0);
+    model_elect(&calm);
+    checks_remedy_without(calm, 0);
     if (down) {
-        checks_remedy_without(calm.world, down);
+        checks_remedy_without(calm, down);
     }
+}
+
+void checks_begin_layout(void)
+{
+    visited_clear(&calm_states);
+    visited_clear(&settled_states);
 }

@@ -161,7 +161,7 @@ void empty_check_hosts(const struct world *w)
             s.seen[i] = model_sight(w, host, i);
             s.has_data[i] = w->hosts[i].data.exists;
         }
-        if (visited_add(&checked, &s, sizeof s)) {
+        if (visited_add(&checked, visited_hash(0, &s, sizeof s), 0)) {
             empty_check_host(w, &s);
         }
     }

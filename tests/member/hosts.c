@@ -1,5 +1,6 @@
 /* The steps of a host. It executes a decision as server/lifecycle/execute.c
  * does. */
+#include <stddef.h>
 #include <string.h>
 
 #include "model.h"
@@ -13,60 +14,61 @@ bool model_is_linked(const struct world *w, uint32_t a, uint32_t b)
     return w->hosts[a].runs && w->hosts[b].runs && !(w->cut[a] & BIT(b));
 }
 
-/* The set of hosts with which it replicates, including itself. */
-static uint32_t model_peers(const struct world *w, uint32_t host)
+/* Without -mpopcnt, __builtin_popcount() is a call. */
+static uint32_t model_count(uint32_t hosts)
 {
-    const struct host *own = &w->hosts[host];
-    uint32_t peers = 0;
-    EACH_NUMBER(i) {
-        const struct host *h = &w->hosts[i];
-        bool is_peer =
-            h->runs & h->data.exists & (h->data.history == own->data.history);
-        peers |= (uint32_t)is_peer << i;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < HOSTS_MAX; i++) {
+        count += hosts >> i & 1;
     }
-    return peers & BIT(host) ? peers & ~w->cut[host] : 0;
+    return count;
 }
 
 static bool model_can_lead(const struct world *w, uint32_t host)
 {
     const struct data *own = &w->hosts[host].data;
     uint32_t voters = w->histories[own->history].voters, ahead = 0;
-    if (own->branch != own->history || own->store == STORE_ASIDE) {
+    if (!(voters & w->peers[host] & BIT(host)) || own->branch != own->history ||
+        own->store == STORE_ASIDE) {
         return false;
     }
     EACH_NUMBER(i) {
         ahead |= (uint32_t)(w->hosts[i].data.length > own->length) << i;
     }
     bool has_witness = layout.has_witness && own->history == 0;
-    uint32_t votes = __builtin_popcount(voters & model_peers(w, host) & ~ahead);
+    uint32_t votes = model_count(voters & w->peers[host] & ~ahead);
     votes += has_witness && !(voters & ahead) && !w->is_witness_revoked;
-    return votes * 2 > (uint32_t)__builtin_popcount(voters) + has_witness;
+    return votes * 2 > model_count(voters) + has_witness;
 }
 
-/* HOSTS_MAX: the host hears none. */
-static uint32_t model_find_leader(const struct world *w, uint32_t host)
+void model_elect(struct world *w)
 {
-    const struct history_state *h = &w->histories[w->hosts[host].data.history];
-    if ((h->voters | h->standbys) & BIT(host)) {
-        uint32_t candidates = h->voters & model_peers(w, host);
-        EACH_NUMBER(i) {
-            if (candidates & BIT(i) && model_can_lead(w, i)) {
-                return i;
-            }
-        }
+    uint32_t running[HISTORIES_MAX] = {0}, electable = 0;
+    EACH_NUMBER(i) {
+        const struct host *h = &w->hosts[i];
+        running[h->data.history] |= (uint32_t)(h->runs & h->data.exists) << i;
     }
-    return HOSTS_MAX;
+    EACH_NUMBER(i) {
+        uint32_t peers = running[w->hosts[i].data.history];
+        w->peers[i] = peers & BIT(i) ? peers & ~w->cut[i] : 0;
+        electable |= (uint32_t)model_can_lead(w, i) << i;
+    }
+    EACH_NUMBER(i) {
+        const struct history_state *h = &w->histories[w->hosts[i].data.history];
+        uint32_t heard = (h->voters | h->standbys) & BIT(i) ? w->peers[i] : 0;
+        w->leaders[i] = __builtin_ctz((electable & heard) | BIT(HOSTS_MAX));
+    }
 }
 
 bool model_has_leader(const struct world *w, uint32_t host)
 {
-    return model_find_leader(w, host) < HOSTS_MAX;
+    return w->leaders[host] < HOSTS_MAX;
 }
 
 bool model_has_source(const struct world *w, uint32_t host)
 {
     uint8_t removed = w->histories[w->hosts[host].data.history].removed;
-    uint32_t peers = removed & BIT(host) ? 0 : model_peers(w, host) & ~removed;
+    uint32_t peers = removed & BIT(host) ? 0 : w->peers[host] & ~removed;
     EACH_NUMBER(i) {
         if (peers & BIT(i) && w->hosts[i].data.store == STORE_INTACT) {
             return true;
@@ -81,9 +83,8 @@ bool model_has_source(const struct world *w, uint32_t host)
 static void model_outdate_reports(struct world *w, uint32_t host)
 {
     EACH_NUMBER(i) {
-        if (w->hosts[i].claims &&
-            w->hosts[i].seen[host].contact == MEMBER_REPORTED) {
-            w->hosts[i].missed |= BIT(host);
+        if (w->hosts[i].claims && w->seen[i][host].contact == MEMBER_REPORTED) {
+            w->record.missed[i] |= BIT(host);
         }
     }
 }
@@ -94,15 +95,22 @@ void model_catch_up(struct world *w, uint32_t host)
         w->hosts[host].data.store = STORE_INTACT;
         model_end_request(w, host);
         model_outdate_reports(w, host);
+        model_elect(w);
     }
-    uint32_t leader = model_find_leader(w, host);
-    if (leader < HOSTS_MAX) {
-        /* A leader may return after it was taken for lost. */
-        if (w->hosts[host].data.length != w->hosts[leader].data.length) {
-            model_outdate_reports(w, host);
-        }
-        w->hosts[host].data.branch = w->hosts[leader].data.branch;
-        w->hosts[host].data.length = w->hosts[leader].data.length;
+    uint32_t leader = w->leaders[host];
+    if (leader == HOSTS_MAX) {
+        return;
+    }
+    struct data *own = &w->hosts[host].data;
+    const struct data *theirs = &w->hosts[leader].data;
+    /* A leader may return after it was taken for lost. */
+    if (own->length != theirs->length) {
+        model_outdate_reports(w, host);
+    }
+    if (own->length != theirs->length || own->branch != theirs->branch) {
+        own->branch = theirs->branch;
+        own->length = theirs->length;
+        model_elect(w);
     }
 }
 
@@ -127,7 +135,7 @@ static struct knowledge model_know(const struct world *w, uint32_t host,
     struct knowledge k = {
         .layout = layout,
         .host = (uint8_t)host,
-        .peers = (uint8_t)model_peers(w, host),
+        .peers = w->peers[host],
         .survivor = h->data.survivor,
         .rejected_history = h->rejected_history,
         .removal = h->removal,
@@ -143,13 +151,24 @@ static struct knowledge model_know(const struct world *w, uint32_t host,
     return k;
 }
 
+uint64_t model_hash(const struct world *w)
+{
+    uint64_t hash = visited_hash(0, w, offsetof(struct world, peers));
+    EACH_NUMBER(i) {
+        if (w->hosts[i].request) {
+            hash = visited_hash(hash, w->seen[i], sizeof w->seen[i]);
+        }
+    }
+    return hash;
+}
+
 /* ---- processes and requests ---- */
 
 void model_end_request(struct world *w, uint32_t host)
 {
     struct host *h = &w->hosts[host];
-    h->request = h->declared_lost = h->claims = h->missed = 0;
-    memset(h->seen, 0, sizeof h->seen);
+    h->request = h->declared_lost = h->claims = w->record.missed[host] = 0;
+    memset(w->seen[host], 0, sizeof w->seen[host]);
 }
 
 void model_begin_request(struct world *w, uint32_t host,
@@ -165,16 +184,20 @@ void model_stop(struct world *w, uint32_t host)
     model_end_request(w, host);
     model_outdate_reports(w, host);
     w->hosts[host].runs = w->hosts[host].removal = 0;
+    model_elect(w);
 }
 
-/* As server/start/boot_force.c. */
-void model_start(struct world *w, uint32_t host)
+void model_wipe(struct world *w, uint32_t host)
+{
+    w->hosts[host] = (struct host){0};
+    w->record.agreed[host] = 0;
+    model_stop(w, host);
+}
+
+/* As server/lifecycle/execute_force.c. */
+static void model_begin_history(struct world *w, uint32_t host)
 {
     struct host *h = &w->hosts[host];
-    h->runs = true;
-    if (!h->recovers) {
-        return;
-    }
     uint8_t standbys = w->histories[h->data.branch].standbys & ~BIT(host);
     w->histories[w->history_count] = (struct history_state){
         .voters = BIT(host),
@@ -190,6 +213,18 @@ void model_start(struct world *w, uint32_t host)
     w->is_witness_revoked = layout.has_witness;
 }
 
+void model_start(struct world *w, uint32_t host)
+{
+    if (w->hosts[host].runs) {
+        return;
+    }
+    w->hosts[host].runs = true;
+    if (w->hosts[host].recovers) {
+        model_begin_history(w, host);
+    }
+    model_elect(w);
+}
+
 /* ---- actions ---- */
 
 struct connections {
@@ -200,7 +235,7 @@ struct connections {
 static uint64_t model_connected_ms(void *ctx, uint64_t id)
 {
     const struct connections *c = ctx;
-    return model_peers(c->world, c->host) & BIT(id - 1) ? LATE_MS : 0;
+    return c->world->peers[c->host] & BIT(id - 1) ? LATE_MS : 0;
 }
 
 static void model_remove(struct world *w, uint32_t host, uint64_t id)
@@ -217,21 +252,24 @@ static void model_remove(struct world *w, uint32_t host, uint64_t id)
         member_change_check_strict(&own.members, &c, host + 1,
                                    model_connected_ms,
                                    &(struct connections){w, host}) == 0) {
-        w->hosts[model_find_leader(w, host)].data.length++;
+        w->hosts[w->leaders[host]].data.length++;
+        model_elect(w);
         EACH_NUMBER(i) {
             model_catch_up(w, i);
         }
         h->removed |= BIT(id - 1);
         h->voters &= ~h->removed;
         h->standbys &= ~h->removed;
+        model_elect(w);
     }
 }
 
-void model_forget_reports(struct host *h)
+/* The results become unknown, except for the failures. */
+static void model_forget_reports(struct sighting seen[HOSTS_MAX])
 {
     EACH_NUMBER(i) {
-        if (h->seen[i].contact != MEMBER_SILENT) {
-            h->seen[i] = (struct sighting){0};
+        if (seen[i].contact != MEMBER_SILENT) {
+            seen[i] = (struct sighting){0};
         }
     }
 }
@@ -246,8 +284,7 @@ static bool model_execute(struct world *w, uint32_t host,
     case MEMBER_STOP_REMOVED:
     case MEMBER_STOP_LEFT_BEHIND:
     case MEMBER_SUPERSEDE:
-        model_stop(w, host);
-        *h = (struct host){0};
+        model_wipe(w, host);
         return false;
     case MEMBER_SET_STORE_ASIDE:
     case MEMBER_PUT_STORE_BACK:
@@ -257,13 +294,13 @@ static bool model_execute(struct world *w, uint32_t host,
         return false;
     case MEMBER_CLAIM:
         h->claims = true;
-        model_forget_reports(h);
+        model_forget_reports(w->seen[host]);
         return true;
     case MEMBER_PLEDGE:
         h->data.survivor = d->id;
         if (d->id) {
             h->claims = false;
-            model_forget_reports(h);
+            model_forget_reports(w->seen[host]);
         }
         return false;
     case MEMBER_FORCE:
@@ -322,17 +359,17 @@ void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late)
     struct host *h = &w->hosts[host];
     if (other != host) {
         if (h->claims && model_is_linked(w, host, other)) {
-            model_decide(w, other, w->hosts[other].seen, host, false);
+            model_decide(w, other, w->seen[other], host, false);
         }
-        h->seen[other] = model_sight(w, host, other);
-        if (h->seen[other].has_leader &&
-            h->seen[other].data.branch == h->data.history &&
+        w->seen[host][other] = model_sight(w, host, other);
+        if (w->seen[host][other].has_leader &&
+            w->seen[host][other].data.branch == h->data.history &&
             h->data.branch == h->data.history) {
-            h->seen[other].data.length = ANY_LENGTH;
+            w->seen[host][other].data.length = ANY_LENGTH;
         }
-        h->missed &= ~BIT(other);
+        w->record.missed[host] &= ~BIT(other);
     }
-    model_decide(w, host, h->seen, HOSTS_MAX, is_late);
+    model_decide(w, host, w->seen[host], HOSTS_MAX, is_late);
 }
 
 static void model_sight_all(const struct world *w, uint32_t host,

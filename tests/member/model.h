@@ -53,13 +53,6 @@ struct host {
     /* The command that is running. */
     uint8_t request, claims;
     uint8_t declared_lost; /* the set of hosts in --lost */
-    struct sighting seen[HOSTS_MAX];
-    /* For the checks: the hosts that have stopped or changed since they last
-     * responded to its claim, and those that took part in this host's recovery.
-     */
-    uint8_t missed, agreed;
-    /* It has had a report or a claim since it began to follow a recovery. */
-    uint8_t has_met_history;
 };
 
 struct history_state {
@@ -68,29 +61,48 @@ struct history_state {
     uint8_t parent, parent_branch, parent_length;
 };
 
+/* What the checks remember of a run. No host acts on it. */
+struct record {
+    /* The hosts that have stopped or changed since they last responded to a
+     * host's claim, and those that took part in its recovery. */
+    uint8_t missed[HOSTS_MAX], agreed[HOSTS_MAX];
+    /* The hosts that follow a recovery, and have neither its entries nor had a
+     * report or a claim since. */
+    uint8_t unmet;
+    uint8_t declared_lost; /* those that a claim with --lost has overruled */
+};
+
 struct world {
     struct host hosts[HOSTS_MAX];
     struct history_state histories[HISTORIES_MAX];
     uint8_t history_count;
     uint8_t cut[HOSTS_MAX]; /* the hosts that each cannot reach */
     uint8_t is_witness_revoked;
-    uint8_t
-        declared_lost; /* the hosts that a claim with --lost has overruled */
+    /* model_elect() derives these from the fields above: the hosts with which
+     * each replicates, including itself, and its leader (HOSTS_MAX: none). */
+    uint8_t peers[HOSTS_MAX], leaders[HOSTS_MAX];
+    struct record record;
     uint8_t faults_left, commands_left;
+    /* The results that each host's command has. Zeroed without a command. */
+    struct sighting seen[HOSTS_MAX][HOSTS_MAX];
 };
 
 /* visited.c */
+/* A set of states. Each is a hash and a set of bits, its rank. A state covers
+ * those with the same hash whose rank is a subset of its own. */
 struct visited {
-    uint64_t *slots; /* 0: free */
+    struct visited_slot *slots;
     uint64_t capacity, count;
 };
-/* Returns whether the state is new. */
-bool visited_add(struct visited *v, const void *state, size_t size);
-/* The hash that represents a state in the set. It is never 0. */
-uint64_t visited_hash(const void *state, size_t size);
-bool visited_add_hash(struct visited *v, uint64_t hash);
-/* Begins to load the memory that visited_add_hash() will need. */
+/* The result is never 0. `seed` is 0, or the hash of the preceding parts. */
+uint64_t visited_hash(uint64_t seed, const void *state, size_t size);
+/* Adds the state and returns true, unless one in the set covers it. */
+bool visited_add(struct visited *v, uint64_t hash, uint64_t rank);
+/* Begins to load the memory that visited_add() will need. */
 void visited_prefetch(const struct visited *v, uint64_t hash);
+void visited_clear(struct visited *v);
+/* Zeroed memory for a large table. */
+void *visited_map(size_t size);
 
 /* views.c: the calls of the real code. */
 /* Everything that a host's view is built from. */
@@ -133,13 +145,17 @@ struct sighting model_sight(const struct world *w, uint32_t from,
                             uint32_t host);
 bool model_is_linked(const struct world *w, uint32_t a, uint32_t b);
 bool model_has_leader(const struct world *w, uint32_t host);
+/* Must follow every change of the links, the logs or the running hosts. */
+void model_elect(struct world *w);
+/* The hash of all that the hosts act on, so without the record and budgets. */
+uint64_t model_hash(const struct world *w);
+/* Stops the host, and deletes its data. */
+void model_wipe(struct world *w, uint32_t host);
 void model_stop(struct world *w, uint32_t host);
 void model_start(struct world *w, uint32_t host);
 void model_begin_request(struct world *w, uint32_t host,
                          enum member_request_kind kind, uint8_t declared_lost);
 void model_end_request(struct world *w, uint32_t host);
-/* The results become unknown, except for the failures. */
-void model_forget_reports(struct host *h);
 /* A host with a request asks another one, and decides. `is_late`: the request
  * has waited long enough to be refused. */
 void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late);
@@ -156,7 +172,12 @@ extern uint8_t model_advised_lost; /* by the last refusal */
 /* checks.c */
 void checks_action(struct world *w, uint32_t host, const struct choice *d);
 void checks_note_state(struct world *w); /* after each step */
+/* A rank for visited_add(), below bit CHECKS_RANK_BITS. With more of these
+ * bits, a run fails every check that it fails with fewer. */
+enum { CHECKS_RANK_BITS = (2 * HOSTS_MAX + 2) * HOSTS_MAX };
+uint64_t checks_rank(const struct record *r);
 void checks_remedy(const struct world *w);
+void checks_begin_layout(void);
 
 /* empty.c: checks what the running hosts without data would do. */
 void empty_check_hosts(const struct world *w);

@@ -24,6 +24,7 @@ enum {
 struct layout layout;
 
 static struct visited visited;
+static uint64_t state_count;
 
 /* ---- steps ---- */
 
@@ -69,7 +70,7 @@ static void search_push(struct world *w)
     struct successor *s = &pending[pending_count++];
     s->world = *w;
     s->step = path[depth - 1];
-    s->hash = visited_hash(w, sizeof *w);
+    s->hash = model_hash(w);
     visited_prefetch(&visited, s->hash);
 }
 
@@ -101,19 +102,27 @@ static void search_cut(struct world *w, uint32_t these, uint32_t those)
     EACH_NUMBER(i) {
         w->cut[i] |= these & BIT(i) ? those : those & BIT(i) ? these : 0;
     }
+    model_elect(w);
+}
+
+static void search_repair_links(struct world *w)
+{
+    memset(w->cut, 0, sizeof w->cut);
+    model_elect(w);
 }
 
 static void search_lose_disk(struct world *w, uint32_t host)
 {
     w->faults_left--;
-    w->hosts[host] = (struct host){0};
+    model_wipe(w, host);
 }
 
 static void search_damage(struct world *w, uint32_t host)
 {
     w->faults_left--;
     w->hosts[host].data.store = STORE_DAMAGED;
-    memset(w->hosts[host].seen, 0, sizeof w->hosts[host].seen);
+    model_elect(w);
+    memset(w->seen[host], 0, sizeof w->seen[host]);
 }
 
 /* Any set of voters may crash at once, and the sites may be separated. */
@@ -190,7 +199,7 @@ static bool search_is_survivor(const struct world *w, uint32_t host)
     EACH_NUMBER(i) {
         has_pledge |= w->hosts[i].data.survivor == host + 1;
     }
-    return has_pledge || w->hosts[host].claims || w->hosts[host].agreed;
+    return has_pledge || w->hosts[host].claims || w->record.agreed[host];
 }
 
 /* Any command may be run on any host at any time. */
@@ -246,20 +255,31 @@ static void search_expand(const struct world *w)
     EACH_NUMBER(i) {
         search_host(w, i);
     }
-    STEP("repair the links", 0, 0, memset(next.cut, 0, sizeof next.cut));
+    STEP("repair the links", 0, 0, search_repair_links(&next));
     if (w->faults_left) {
         search_faults(w);
     }
 }
 
+/* With more faults and commands left, a state has all the runs that it has with
+ * fewer. */
+static uint64_t search_rank(const struct world *w)
+{
+    uint64_t budgets =
+        (BIT(w->faults_left) - 1) << COMMANDS_MAX | (BIT(w->commands_left) - 1);
+    return budgets << CHECKS_RANK_BITS | checks_rank(&w->record);
+}
+
 static void search_visit(const struct world *w)
 {
     uint32_t first = pending_count;
+    state_count++;
     checks_remedy(w);
     empty_check_hosts(w);
     search_expand(w);
     for (uint32_t i = first; i < pending_count; i++) {
-        if (visited_add_hash(&visited, pending[i].hash)) {
+        if (visited_add(&visited, pending[i].hash,
+                        search_rank(&pending[i].world))) {
             path[depth++] = pending[i].step;
             search_visit(&pending[i].world);
             depth--;
@@ -273,8 +293,9 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
 {
     uint8_t all = (uint8_t)(BIT(layout.host_count) - 1);
     uint8_t voters = (uint8_t)(BIT(layout.voter_count) - 1);
-    free(visited.slots);
-    memset(&visited, 0, sizeof visited);
+    visited_clear(&visited);
+    checks_begin_layout();
+    state_count = 0;
     for (uint32_t behind = 0; behind < all; behind++) {
         struct world w = {
             .histories = {{.voters = voters, .standbys = all & ~voters}},
@@ -291,13 +312,14 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
                 .runs = true,
                 .data = {.exists = true, .length = behind & BIT(i) ? 1 : 2}};
         }
+        model_elect(&w);
         path[0] = (struct step){"behind", behind, 0};
         depth = 1;
-        if (visited_add(&visited, &w, sizeof w)) {
+        if (visited_add(&visited, model_hash(&w), search_rank(&w))) {
             search_visit(&w);
         }
     }
-    return visited.count;
+    return state_count;
 }
 
 int main(int argc, char **argv)

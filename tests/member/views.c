@@ -8,7 +8,7 @@ enum {
     FIRST_HISTORY_ID = 100,
     /* The last entry of the first state, and two removals. */
     EXTRA_ENTRIES_MAX = 3,
-    CACHE_SLOTS = 1 << 20,
+    CACHE_SLOTS = 1 << 23,
 };
 
 /* Each ends with the ID of its member. */
@@ -237,9 +237,12 @@ struct choice model_choose(const struct knowledge *k)
     static struct {
         uint64_t hash;
         struct choice choice;
-    } cache[CACHE_SLOTS];
-    uint64_t hash = visited_hash(k, sizeof *k);
-    size_t at = hash % CACHE_SLOTS;
+    } * cache;
+    if (cache == NULL) {
+        cache = visited_map(CACHE_SLOTS * sizeof *cache);
+    }
+    uint64_t hash = visited_hash(0, k, sizeof *k);
+    size_t at = hash / 2 % CACHE_SLOTS;
     if (cache[at].hash != hash) {
         cache[at].hash = hash;
         cache[at].choice = model_decide_for_any_length(k);

@@ -1,43 +1,22 @@
-/* A set of states, by their 64-bit hashes. */
-#include <stdlib.h>
+/* A set of states, by their 64-bit hashes and their ranks. */
+#include <assert.h>
 #include <string.h>
 #include <sys/mman.h>
 
 #include "base/mem.h"
 #include "model.h"
 
-enum { HUGE_PAGE_SIZE = 2 << 20 };
+struct visited_slot {
+    uint64_t hash; /* 0: free */
+    uint64_t rank;
+};
 
-static bool visited_insert(struct visited *v, uint64_t hash)
-{
-    uint64_t at = hash & (v->capacity - 1);
-    while (v->slots[at] && v->slots[at] != hash) {
-        at = (at + 1) & (v->capacity - 1);
-    }
-    bool is_new = v->slots[at] == 0;
-    v->slots[at] = hash;
-    return is_new;
-}
+enum {
+    CHUNK_SLOTS = 1 << 17,
+    CHUNK_SIZE = CHUNK_SLOTS * sizeof(struct visited_slot)
+};
 
-static void visited_grow(struct visited *v)
-{
-    uint64_t *old = v->slots, old_capacity = v->capacity;
-    v->capacity =
-        old_capacity ? 2 * old_capacity : HUGE_PAGE_SIZE / sizeof *old;
-    /* With small pages, nearly every lookup would miss the TLB. */
-    size_t size = v->capacity * sizeof *old;
-    v->slots = mem_check(aligned_alloc(HUGE_PAGE_SIZE, size));
-    madvise(v->slots, size, MADV_HUGEPAGE);
-    memset(v->slots, 0, size);
-    for (uint64_t i = 0; i < old_capacity; i++) {
-        if (old[i]) {
-            visited_insert(v, old[i]);
-        }
-    }
-    free(old);
-}
-
-/* Both halves of the product, so that every bit of a factor affects most bits.
+/* Both halves of the product, so that each bit of a factor affects most bits.
  */
 static uint64_t visited_mix(uint64_t a, uint64_t b)
 {
@@ -46,40 +25,92 @@ static uint64_t visited_mix(uint64_t a, uint64_t b)
     return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-uint64_t visited_hash(const void *state, size_t size)
+uint64_t visited_hash(uint64_t seed, const void *state, size_t size)
 {
-    const char *at = state;
-    uint64_t words[2], hash = size;
-    for (; size >= sizeof words; size -= sizeof words, at += sizeof words) {
+    uint64_t words[2], hash = seed;
+    assert(size >= sizeof words);
+    const char *last = (const char *)state + size - sizeof words;
+    for (const char *at = state; at < last; at += sizeof words) {
         memcpy(words, at, sizeof words);
         hash = visited_mix(words[0], words[1] ^ hash);
     }
-    if (size) {
-        memset(words, 0, sizeof words);
-        memcpy(words, at, size);
-        hash = visited_mix(words[0], words[1] ^ hash);
+    memcpy(words, last, sizeof words);
+    hash = visited_mix(words[0], words[1] ^ hash);
+    return visited_mix(hash, 0) | 1;
+}
+
+void *visited_map(size_t size)
+{
+    void *table = mmap(NULL, size, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    mem_check(table == MAP_FAILED ? NULL : table);
+    /* With small pages, nearly every lookup would miss the TLB. */
+    madvise(table, size, MADV_HUGEPAGE);
+    return table;
+}
+
+/* The slots are in the order of the hashes, apart from collisions. */
+static uint64_t visited_find_start(const struct visited *v, uint64_t hash)
+{
+    return (uint64_t)((__uint128_t)hash * v->capacity >> 64);
+}
+
+static bool visited_insert(struct visited *v, uint64_t hash, uint64_t rank)
+{
+    struct visited_slot *covered = NULL;
+    uint64_t at = visited_find_start(v, hash);
+    for (; v->slots[at].hash; at = at + 1 < v->capacity ? at + 1 : 0) {
+        struct visited_slot *s = &v->slots[at];
+        if (s->hash == hash && (rank & ~s->rank) == 0) {
+            return false;
+        }
+        if (s->hash == hash && (s->rank & ~rank) == 0) {
+            covered = s;
+        }
     }
-    return visited_mix(hash, 0) | UINT64_C(1) << 63;
+    v->count += covered == NULL;
+    *(covered ? covered : &v->slots[at]) = (struct visited_slot){hash, rank};
+    return true;
+}
+
+/* The old table is released as the new one fills, so that the two together need
+ * no more memory than the new one. */
+static void visited_grow(struct visited *v)
+{
+    const struct visited old = *v;
+    uint64_t chunks = old.capacity / CHUNK_SLOTS * 3 / 2 + 1;
+    *v = (struct visited){visited_map(chunks * CHUNK_SIZE),
+                          chunks * CHUNK_SLOTS};
+    for (uint64_t first = 0; first < old.capacity; first += CHUNK_SLOTS) {
+        struct visited_slot *chunk = &old.slots[first];
+        for (uint32_t i = 0; i < CHUNK_SLOTS; i++) {
+            if (chunk[i].hash) {
+                visited_insert(v, chunk[i].hash, chunk[i].rank);
+            }
+        }
+        munmap(chunk, CHUNK_SIZE);
+    }
+}
+
+bool visited_add(struct visited *v, uint64_t hash, uint64_t rank)
+{
+    if (v->count * 4 >= v->capacity * 3) {
+        visited_grow(v);
+    }
+    return visited_insert(v, hash, rank);
 }
 
 void visited_prefetch(const struct visited *v, uint64_t hash)
 {
     if (v->capacity) {
-        __builtin_prefetch(&v->slots[hash & (v->capacity - 1)]);
+        __builtin_prefetch(&v->slots[visited_find_start(v, hash)]);
     }
 }
 
-bool visited_add_hash(struct visited *v, uint64_t hash)
+void visited_clear(struct visited *v)
 {
-    if (v->count * 4 >= v->capacity * 3) {
-        visited_grow(v);
+    if (v->capacity) {
+        munmap(v->slots, v->capacity * sizeof *v->slots);
     }
-    bool is_new = visited_insert(v, hash);
-    v->count += is_new;
-    return is_new;
-}
-
-bool visited_add(struct visited *v, const void *state, size_t size)
-{
-    return visited_add_hash(v, visited_hash(state, size));
+    *v = (struct visited){0};
 }
