@@ -198,9 +198,8 @@ static void checks_remedy_without(struct world w, uint8_t lost)
 {
     bool has_leader = false, has_data = false;
     checks_settle(&w, lost);
-    /* The hosts that are still down are those in `lost`, or have just stopped.
-     */
-    if (!visited_add(&settled_states, model_hash(&w) + 2 * lost,
+    /* Many states settle to the same one. The key must stay odd. */
+    if (!visited_add(&settled_states, model_hash(&w, HOSTS_MAX) + 2 * lost,
                      checks_rank(&w.record))) {
         return;
     }
@@ -242,7 +241,7 @@ void checks_remedy(const struct world *w)
     /* States that differ only in their cuts and budgets have one result. */
     struct world calm = *w;
     memset(calm.cut, 0, sizeof calm.cut);
-    if (!visited_add(&calm_states, model_hash(&calm),
+    if (!visited_add(&calm_states, model_hash(&calm, HOSTS_MAX),
                      checks_rank(&w->record))) {
         return;
     }

@@ -151,17 +151,6 @@ static struct knowledge model_know(const struct world *w, uint32_t host,
     return k;
 }
 
-uint64_t model_hash(const struct world *w)
-{
-    uint64_t hash = visited_hash(0, w, offsetof(struct world, peers));
-    EACH_NUMBER(i) {
-        if (w->hosts[i].request) {
-            hash = visited_hash(hash, w->seen[i], sizeof w->seen[i]);
-        }
-    }
-    return hash;
-}
-
 /* ---- processes and requests ---- */
 
 void model_end_request(struct world *w, uint32_t host)
@@ -328,18 +317,19 @@ static bool model_execute(struct world *w, uint32_t host,
         model_end_request(w, host);
         return false;
     case MEMBER_PROMOTE: /* of a standby after a recovery; not modeled */
-    case MEMBER_WAIT:
         return false;
     default:
         model_fail("has no reason for this action", host);
     }
 }
 
-/* `claimant` is HOSTS_MAX if no claim is arriving. */
-static void model_decide(struct world *w, uint32_t host,
-                         const struct sighting *seen, uint32_t claimant,
-                         bool is_late)
+/* `claimant` is HOSTS_MAX if no claim is arriving. Returns the hash of the
+ * actions, or 0 if it only waits. */
+static uint64_t model_decide(struct world *w, uint32_t host,
+                             const struct sighting *seen, uint32_t claimant,
+                             bool is_late)
 {
+    uint64_t actions = 0;
     for (bool continues = w->hosts[host].data.exists; continues;) {
         struct knowledge k = model_know(w, host, seen);
         k.is_late = is_late;
@@ -350,11 +340,18 @@ static void model_decide(struct world *w, uint32_t host,
             k.claim_lost = w->hosts[claimant].declared_lost;
         }
         const struct choice c = model_choose(&k);
+        if (c.action == MEMBER_WAIT) {
+            break;
+        }
+        uint64_t words[2] = {actions};
+        memcpy(&words[1], &c, sizeof c);
+        actions = visited_hash(0, words, sizeof words);
         continues = model_execute(w, host, &c);
     }
+    return actions;
 }
 
-void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late)
+uint64_t model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late)
 {
     struct host *h = &w->hosts[host];
     if (other != host) {
@@ -369,7 +366,7 @@ void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late)
         }
         w->record.missed[host] &= ~BIT(other);
     }
-    model_decide(w, host, w->seen[host], HOSTS_MAX, is_late);
+    return model_decide(w, host, w->seen[host], HOSTS_MAX, is_late);
 }
 
 static void model_sight_all(const struct world *w, uint32_t host,
@@ -393,4 +390,25 @@ bool model_reports_conflict(struct world *w, uint32_t host, uint32_t other)
     model_sight_all(w, host, seen);
     const struct knowledge k = model_know(w, host, seen);
     return model_sees_conflict(&k, other);
+}
+
+/* ---- hashes ---- */
+
+uint64_t model_hash(const struct world *w, uint32_t skipped)
+{
+    uint64_t hash = visited_hash(0, w, offsetof(struct world, peers));
+    EACH_NUMBER(i) {
+        if (w->hosts[i].request && i != skipped) {
+            hash = visited_hash(hash, w->seen[i], sizeof w->seen[i]);
+        }
+    }
+    return hash;
+}
+
+uint64_t model_hash_context(const struct world *w, uint32_t host)
+{
+    struct sighting seen[HOSTS_MAX] = {0};
+    model_sight_all(w, host, seen);
+    const struct knowledge k = model_know(w, host, seen);
+    return visited_hash(0, &k, sizeof k);
 }

@@ -94,7 +94,8 @@ struct visited {
     struct visited_slot *slots;
     uint64_t capacity, count;
 };
-/* The result is never 0. `seed` is 0, or the hash of the preceding parts. */
+/* The result is odd, so never 0. `seed` is 0, or the hash of the preceding
+ * parts. */
 uint64_t visited_hash(uint64_t seed, const void *state, size_t size);
 /* Adds the state and returns true, unless one in the set covers it. */
 bool visited_add(struct visited *v, uint64_t hash, uint64_t rank);
@@ -103,6 +104,34 @@ void visited_prefetch(const struct visited *v, uint64_t hash);
 void visited_clear(struct visited *v);
 /* Zeroed memory for a large table. */
 void *visited_map(size_t size);
+
+struct step {
+    uint8_t kind;
+    uint8_t a, b; /* hosts, or sets of hosts */
+    uint8_t lost; /* the set of hosts in --lost */
+};
+/* A set of states that are split into two parts. The first is a node, which
+ * stores its steps to other nodes. The second is a mark on that node. */
+struct graph {
+    struct node {
+        uint64_t context; /* for the caller; 0 at first */
+        uint32_t first_edge, edge_count;
+    } * nodes;
+    struct edge {
+        struct step step;
+        uint32_t node;
+    } * edges;
+    uint32_t node_count, edge_count;
+    struct visited numbers, marks;
+};
+/* The number of the node with this hash. It is added if it is new. */
+uint32_t graph_find(struct graph *g, uint64_t hash);
+/* The edges of one node must be added in a row. */
+void graph_add_edge(struct graph *g, uint32_t from, struct step step,
+                    uint32_t to);
+/* Returns whether the node did not have the mark yet. */
+bool graph_mark(struct graph *g, uint32_t node, uint64_t mark);
+void graph_clear(struct graph *g);
 
 /* views.c: the calls of the real code. */
 /* Everything that a host's view is built from. */
@@ -147,8 +176,11 @@ bool model_is_linked(const struct world *w, uint32_t a, uint32_t b);
 bool model_has_leader(const struct world *w, uint32_t host);
 /* Must follow every change of the links, the logs or the running hosts. */
 void model_elect(struct world *w);
-/* The hash of all that the hosts act on, so without the record and budgets. */
-uint64_t model_hash(const struct world *w);
+/* The hash of the state without the record, the budgets, and the results that
+ * the host `skipped` has (HOSTS_MAX: none). */
+uint64_t model_hash(const struct world *w, uint32_t skipped);
+/* The hash of what the host would know if it asked all others now. */
+uint64_t model_hash_context(const struct world *w, uint32_t host);
 /* Stops the host, and deletes its data. */
 void model_wipe(struct world *w, uint32_t host);
 void model_stop(struct world *w, uint32_t host);
@@ -157,8 +189,10 @@ void model_begin_request(struct world *w, uint32_t host,
                          enum member_request_kind kind, uint8_t declared_lost);
 void model_end_request(struct world *w, uint32_t host);
 /* A host with a request asks another one, and decides. `is_late`: the request
- * has waited long enough to be refused. */
-void model_ask(struct world *w, uint32_t host, uint32_t other, bool is_late);
+ * has waited long enough to be refused. Returns the hash of its actions, or 0
+ * if it only waits. */
+uint64_t model_ask(struct world *w, uint32_t host, uint32_t other,
+                   bool is_late);
 /* A host without a request asks all others, and decides. */
 void model_look(struct world *w, uint32_t host);
 /* Whether a member with an intact store is linked to the host. */

@@ -19,38 +19,58 @@ enum {
     /* With more hosts, a round of requests is one step, or the states would not
        fit in memory. */
     INTERLEAVED_HOSTS_MAX = 3,
+    OUTCOME_SLOTS = 1 << 21,
 };
 
 struct layout layout;
 
-static struct visited visited;
-static uint64_t state_count;
-
 /* ---- steps ---- */
 
-static struct step {
-    const char *text;
-    uint32_t a, b; /* hosts, or a set of hosts */
-} path[DEPTH_MAX];
-static uint32_t depth;
+enum step_kind {
+    STEP_BEHIND,
+    STEP_CRASH,
+    STEP_CUT,
+    STEP_LOSE_DISK,
+    STEP_DAMAGE,
+    STEP_REPAIR_LINKS,
+    STEP_START,
+    STEP_CATCH_UP,
+    STEP_LOOK,
+    STEP_LEAVE,
+    STEP_RECOVER,
+    STEP_ASK,
+    STEP_GIVE_UP,
+};
 
-/* The successors of the states on the path. All those of one state are computed
- * before any is looked up, so that their cache misses overlap. */
-static struct successor {
-    struct world world;
-    struct step step;
-    uint64_t hash;
-} pending[PENDING_MAX];
-static uint32_t pending_count;
+static struct step path[DEPTH_MAX];
+static uint32_t depth;
 
 void model_fail(const char *text, uint32_t host)
 {
+    static const char *const names[] = {
+        [STEP_BEHIND] = "behind",
+        [STEP_CRASH] = "crash",
+        [STEP_CUT] = "cut",
+        [STEP_LOSE_DISK] = "lose the disk",
+        [STEP_DAMAGE] = "damage the store",
+        [STEP_REPAIR_LINKS] = "repair the links",
+        [STEP_START] = "start",
+        [STEP_CATCH_UP] = "catch up",
+        [STEP_LOOK] = "look",
+        [STEP_LEAVE] = "cofre-leave",
+        [STEP_RECOVER] = "cofre-recover --yes, ask",
+        [STEP_ASK] = "ask",
+        [STEP_GIVE_UP] = "give up the command",
+    };
     printf("FAILED with %d voters, %d standbys%s:\n", layout.voter_count,
            layout.host_count - layout.voter_count,
            layout.has_witness ? " and a witness" : "");
-    for (uint32_t i = 0; i < depth; i++) {
-        printf("  %s %" PRIx32 " %" PRIx32 "\n", path[i].text, path[i].a,
-               path[i].b);
+    for (const struct step *s = path; s < path + depth; s++) {
+        printf("  %s %x %x", names[s->kind], s->a, s->b);
+        if (s->lost) {
+            printf(", with --lost %d", __builtin_ctz(s->lost));
+        }
+        putchar('\n');
     }
     if (host < HOSTS_MAX) {
         printf("host %" PRIu32 " %s\n", host, text);
@@ -60,135 +80,213 @@ void model_fail(const char *text, uint32_t host)
     exit(1);
 }
 
-/* Adds the result of the last step on the path. */
-static void search_push(struct world *w)
-{
-    if (depth == DEPTH_MAX || pending_count == PENDING_MAX) {
-        model_fail("has a longer run than the search can follow", HOSTS_MAX);
-    }
-    checks_note_state(w);
-    struct successor *s = &pending[pending_count++];
-    s->world = *w;
-    s->step = path[depth - 1];
-    s->hash = model_hash(w);
-    visited_prefetch(&visited, s->hash);
-}
-
-/* Runs `change` on a copy of *w, named `next`, which becomes a successor. */
-#define STEP(text, a, b, change)                   \
-    do {                                           \
-        struct world next = *w;                    \
-        path[depth++] = (struct step){text, a, b}; \
-        change;                                    \
-        if (memcmp(&next, w, sizeof next) != 0) {  \
-            search_push(&next);                    \
-        }                                          \
-        depth--;                                   \
-    } while (0)
-
-static void search_crash(struct world *w, uint32_t hosts)
+static void search_strike(struct world *w, struct step s)
 {
     w->faults_left--;
+    if (s.kind == STEP_LOSE_DISK) {
+        model_wipe(w, s.a);
+    } else if (s.kind == STEP_DAMAGE) {
+        w->hosts[s.a].data.store = STORE_DAMAGED;
+        memset(w->seen[s.a], 0, sizeof w->seen[s.a]);
+    }
     EACH_NUMBER(i) {
-        if (hosts & BIT(i)) {
+        if (s.kind == STEP_CRASH && s.a & BIT(i)) {
             model_stop(w, i);
+        } else if (s.kind == STEP_CUT) {
+            w->cut[i] |= s.a & BIT(i) ? s.b : s.b & BIT(i) ? s.a : 0;
         }
     }
+    model_elect(w);
 }
 
-static void search_cut(struct world *w, uint32_t these, uint32_t those)
+static bool search_has_rounds(void)
 {
-    w->faults_left--;
+    return layout.host_count > INTERLEAVED_HOSTS_MAX;
+}
+
+/* Whether another host may still send a claim to this one. */
+static bool search_has_rival(const struct world *w, uint32_t host)
+{
+    bool has_rival = w->commands_left;
     EACH_NUMBER(i) {
-        w->cut[i] |= these & BIT(i) ? those : those & BIT(i) ? these : 0;
+        has_rival |= i != host && w->hosts[i].request == MEMBER_RECOVER;
     }
-    model_elect(w);
-}
-
-static void search_repair_links(struct world *w)
-{
-    memset(w->cut, 0, sizeof w->cut);
-    model_elect(w);
-}
-
-static void search_lose_disk(struct world *w, uint32_t host)
-{
-    w->faults_left--;
-    model_wipe(w, host);
-}
-
-static void search_damage(struct world *w, uint32_t host)
-{
-    w->faults_left--;
-    w->hosts[host].data.store = STORE_DAMAGED;
-    model_elect(w);
-    memset(w->seen[host], 0, sizeof w->seen[host]);
-}
-
-/* Any set of voters may crash at once, and the sites may be separated. */
-static void search_faults(const struct world *w)
-{
-    uint32_t all = BIT(layout.host_count) - 1;
-    uint32_t main_site = BIT(layout.voter_count) - 1;
-    for (uint32_t hosts = 1; hosts <= main_site; hosts++) {
-        STEP("crash", hosts, 0, search_crash(&next, hosts));
-    }
-    STEP("cut", main_site, all & ~main_site,
-         search_cut(&next, main_site, all & ~main_site));
-    EACH_NUMBER(i) {
-        STEP("crash", BIT(i), 0, search_crash(&next, BIT(i)));
-        STEP("lose the disk", i, 0, search_lose_disk(&next, i));
-        if (w->hosts[i].data.exists) {
-            STEP("damage the store", i, 0, search_damage(&next, i));
-        }
-        STEP("cut", BIT(i), all & ~BIT(i),
-             search_cut(&next, BIT(i), all & ~BIT(i)));
-        for (uint32_t k = 0; k < i; k++) {
-            STEP("cut", BIT(i), BIT(k), search_cut(&next, BIT(i), BIT(k)));
-        }
-    }
-}
-
-/* The number of different steps that a running command can take. */
-static uint32_t search_count_asks(enum member_request_kind kind)
-{
-    return kind == MEMBER_RECOVER && layout.host_count <= INTERLEAVED_HOSTS_MAX
-               ? layout.host_count
-               : 1;
+    return has_rival;
 }
 
 /* cofre-leave needs no reports, so it only decides. */
 static void search_ask(struct world *w, uint32_t host, uint32_t other)
 {
-    if (w->hosts[host].request == MEMBER_LEAVE) {
-        model_ask(w, host, host, false);
-    } else if (layout.host_count <= INTERLEAVED_HOSTS_MAX) {
-        model_ask(w, host, other, false);
-    } else {
-        EACH_NUMBER(i) {
-            if (w->hosts[host].request) {
-                model_ask(w, host, i, false);
-            }
+    bool is_leave = w->hosts[host].request == MEMBER_LEAVE;
+    if (is_leave || !search_has_rounds()) {
+        model_ask(w, host, is_leave ? host : other, false);
+        return;
+    }
+    EACH_NUMBER(i) {
+        if (w->hosts[host].request) {
+            model_ask(w, host, i, false);
         }
+    }
+    /* The next round replaces the first result before it decides, so only the
+     * decision on a rival's claim could read it. */
+    if (!search_has_rival(w, host)) {
+        w->seen[host][0] = (struct sighting){0};
     }
 }
 
 /* A command begins with its first step that changes anything. Until then, no
  * host could notice it, so an earlier beginning would add no behavior. */
-static void search_begin(struct world *w, uint32_t host,
-                         enum member_request_kind kind, uint8_t lost,
-                         uint32_t other)
+static void search_begin(struct world *w, struct step s)
 {
     const struct world before = *w;
-    model_begin_request(w, host, kind, lost);
-    search_ask(w, host, other);
+    w->commands_left--;
+    model_begin_request(
+        w, s.a, s.kind == STEP_LEAVE ? MEMBER_LEAVE : MEMBER_RECOVER, s.lost);
+    search_ask(w, s.a, s.b);
     struct world effect = *w;
-    effect.hosts[host].request = effect.hosts[host].declared_lost = 0;
+    effect.commands_left++;
+    effect.hosts[s.a].request = effect.hosts[s.a].declared_lost = 0;
     if (memcmp(&effect, &before, sizeof effect) == 0) {
         *w = before;
-    } else {
-        w->commands_left--;
     }
+}
+
+static void search_apply(struct world *w, struct step s)
+{
+    switch (s.kind) {
+    case STEP_REPAIR_LINKS:
+        memset(w->cut, 0, sizeof w->cut);
+        model_elect(w);
+        break;
+    case STEP_START:
+        model_start(w, s.a);
+        break;
+    case STEP_CATCH_UP:
+        model_catch_up(w, s.a);
+        break;
+    case STEP_LOOK:
+        model_look(w, s.a);
+        break;
+    case STEP_LEAVE:
+    case STEP_RECOVER:
+        search_begin(w, s);
+        break;
+    case STEP_ASK:
+        search_ask(w, s.a, s.b);
+        break;
+    case STEP_GIVE_UP:
+        model_end_request(w, s.a);
+        break;
+    default:
+        search_strike(w, s);
+    }
+}
+
+/* ---- successors ---- */
+
+/* The states without an observer, and those with one. */
+static struct visited visited;
+static struct graph graph;
+static uint64_t state_count;
+
+/* The successors of the states on the path. All those of one state are computed
+ * before any is looked up, so that their cache misses overlap. */
+static struct successor {
+    struct world world;
+    struct step step;
+    uint32_t observer;
+    uint64_t hash; /* without the observer's results */
+} pending[PENDING_MAX];
+static uint32_t pending_count;
+
+static void search_extend_path(struct step s)
+{
+    if (depth == DEPTH_MAX || pending_count == PENDING_MAX) {
+        model_fail("has a longer run than the search can follow", HOSTS_MAX);
+    }
+    path[depth++] = s;
+}
+
+/* An observer is a host whose cofre-recover has results, but does not claim.
+ * Most states differ only in these results. HOSTS_MAX: there is none, or the
+ * search does not distinguish it yet. */
+static uint32_t search_find_observer(const struct world *w)
+{
+    static const struct sighting none[HOSTS_MAX];
+    if (w->commands_left || !search_has_rounds()) {
+        return HOSTS_MAX;
+    }
+    EACH_NUMBER(i) {
+        if (w->hosts[i].request == MEMBER_RECOVER && !w->hosts[i].claims &&
+            memcmp(w->seen[i], none, sizeof none) != 0) {
+            return i;
+        }
+    }
+    return HOSTS_MAX;
+}
+
+/* With more faults and commands left, a state has all the runs that it has with
+ * fewer. */
+static uint64_t search_rank(const struct world *w)
+{
+    uint64_t budgets =
+        (BIT(w->faults_left) - 1) << COMMANDS_MAX | (BIT(w->commands_left) - 1);
+    return budgets << CHECKS_RANK_BITS | checks_rank(&w->record);
+}
+
+static void search_try(const struct world *w, enum step_kind kind, uint32_t a,
+                       uint32_t b, uint32_t lost)
+{
+    const struct step step = {kind, a, b, lost};
+    search_extend_path(step);
+    struct successor *s = &pending[pending_count];
+    s->world = *w;
+    search_apply(&s->world, step);
+    depth--;
+    if (memcmp(&s->world, w, sizeof *w) == 0) {
+        return;
+    }
+    checks_note_state(&s->world);
+    s->step = step;
+    s->observer = search_find_observer(&s->world);
+    s->hash = model_hash(&s->world, s->observer);
+    if (s->observer < HOSTS_MAX) {
+        const uint64_t rest[] = {s->observer, search_rank(&s->world)};
+        s->hash = visited_hash(s->hash, rest, sizeof rest);
+    }
+    visited_prefetch(s->observer < HOSTS_MAX ? &graph.numbers : &visited,
+                     s->hash);
+    pending_count++;
+}
+
+/* Any set of voters may crash at once, and the sites may be separated. */
+static void search_try_faults(const struct world *w)
+{
+    uint32_t all = BIT(layout.host_count) - 1;
+    uint32_t main_site = BIT(layout.voter_count) - 1;
+    for (uint32_t hosts = 1; hosts <= main_site; hosts++) {
+        search_try(w, STEP_CRASH, hosts, 0, 0);
+    }
+    search_try(w, STEP_CUT, main_site, all & ~main_site, 0);
+    EACH_NUMBER(i) {
+        if (i >= layout.voter_count) {
+            search_try(w, STEP_CRASH, BIT(i), 0, 0);
+        }
+        search_try(w, STEP_LOSE_DISK, i, 0, 0);
+        if (w->hosts[i].data.exists) {
+            search_try(w, STEP_DAMAGE, i, 0, 0);
+        }
+        search_try(w, STEP_CUT, BIT(i), all & ~BIT(i), 0);
+        for (uint32_t k = 0; k < i; k++) {
+            search_try(w, STEP_CUT, BIT(i), BIT(k), 0);
+        }
+    }
+}
+
+/* The number of different steps that a running cofre-recover can take. */
+static uint32_t search_count_asks(void)
+{
+    return search_has_rounds() ? 1 : layout.host_count;
 }
 
 /* Whether the host has begun a recovery of which a trace remains. For other
@@ -203,72 +301,149 @@ static bool search_is_survivor(const struct world *w, uint32_t host)
 }
 
 /* Any command may be run on any host at any time. */
-static void search_commands(const struct world *w, uint32_t host)
+static void search_try_commands(const struct world *w, uint32_t host)
 {
-    static const char *const with_lost[HOSTS_MAX] = {
-        "cofre-recover --yes --lost 0, ask",
-        "cofre-recover --yes --lost 1, ask",
-        "cofre-recover --yes --lost 2, ask",
-        "cofre-recover --yes --lost 3, ask",
-        "cofre-recover --yes --lost 4, ask"};
-    STEP("cofre-leave", host, 0, search_begin(&next, host, MEMBER_LEAVE, 0, 0));
-    for (uint32_t other = 0; other < search_count_asks(MEMBER_RECOVER);
-         other++) {
-        STEP("cofre-recover --yes, ask", host, other,
-             search_begin(&next, host, MEMBER_RECOVER, 0, other));
+    search_try(w, STEP_LEAVE, host, 0, 0);
+    for (uint32_t other = 0; other < search_count_asks(); other++) {
+        search_try(w, STEP_RECOVER, host, other, 0);
         EACH_NUMBER(i) {
             if (i != host && search_is_survivor(w, i)) {
-                STEP(with_lost[i], host, other,
-                     search_begin(&next, host, MEMBER_RECOVER, (uint8_t)BIT(i),
-                                  other));
+                search_try(w, STEP_RECOVER, host, other, BIT(i));
             }
         }
     }
 }
 
-static void search_host(const struct world *w, uint32_t host)
-{
-    const struct host *h = &w->hosts[host];
-    if (!h->runs) {
-        STEP("start", host, 0, model_start(&next, host));
-        return;
-    }
-    if (!h->data.exists) {
-        return;
-    }
-    STEP("catch up", host, 0, model_catch_up(&next, host));
-    if (h->request) {
-        STEP("give up the command", host, 0, model_end_request(&next, host));
-        for (uint32_t i = 0; i < search_count_asks(h->request); i++) {
-            STEP("ask", host, i, search_ask(&next, host, i));
-        }
-        return;
-    }
-    STEP("look", host, 0, model_look(&next, host));
-    if (w->commands_left) {
-        search_commands(w, host);
-    }
-}
-
-static void search_expand(const struct world *w)
+/* The requests of each cofre-recover, except that on `skipped`. */
+static void search_try_asks(const struct world *w, uint32_t skipped)
 {
     EACH_NUMBER(i) {
-        search_host(w, i);
-    }
-    STEP("repair the links", 0, 0, search_repair_links(&next));
-    if (w->faults_left) {
-        search_faults(w);
+        if (i != skipped && w->hosts[i].request == MEMBER_RECOVER) {
+            for (uint32_t other = 0; other < search_count_asks(); other++) {
+                search_try(w, STEP_ASK, i, other, 0);
+            }
+        }
     }
 }
 
-/* With more faults and commands left, a state has all the runs that it has with
- * fewer. */
-static uint64_t search_rank(const struct world *w)
+/* All other steps. With no command left, none reads an observer's results. */
+static void search_try_events(const struct world *w)
 {
-    uint64_t budgets =
-        (BIT(w->faults_left) - 1) << COMMANDS_MAX | (BIT(w->commands_left) - 1);
-    return budgets << CHECKS_RANK_BITS | checks_rank(&w->record);
+    bool has_cut = false;
+    EACH_NUMBER(i) {
+        const struct host *h = &w->hosts[i];
+        has_cut |= w->cut[i];
+        if (!h->runs) {
+            search_try(w, STEP_START, i, 0, 0);
+        } else if (h->data.exists) {
+            search_try(w, STEP_CATCH_UP, i, 0, 0);
+            search_try(w, h->request ? STEP_GIVE_UP : STEP_LOOK, i, 0, 0);
+            if (h->request == MEMBER_LEAVE) {
+                search_try(w, STEP_ASK, i, 0, 0);
+            } else if (!h->request && w->commands_left) {
+                search_try_commands(w, i);
+            }
+        }
+    }
+    if (has_cut) {
+        search_try(w, STEP_REPAIR_LINKS, 0, 0, 0);
+    }
+    if (w->faults_left) {
+        search_try_faults(w);
+    }
 }
+
+/* ---- states with an observer ---- */
+
+/*
+ * The states that differ only in the observer's results share a node of the
+ * graph. An event keeps these results or discards them, but never reads them,
+ * so the events are tried only for the first state of a node. Those that keep
+ * the results become its edges.
+ */
+
+static void search_visit_pending(uint32_t first);
+
+static void search_expand_node(const struct world *w, uint32_t observer,
+                               uint32_t node)
+{
+    uint32_t first = pending_count, kept = first;
+    empty_check_hosts(w);
+    search_try_events(w);
+    graph.nodes[node].context = model_hash_context(w, observer);
+    for (uint32_t i = first; i < pending_count; i++) {
+        const struct successor *s = &pending[i];
+        if (s->observer == observer) {
+            graph_add_edge(&graph, node, s->step, graph_find(&graph, s->hash));
+        } else {
+            pending[kept++] = *s;
+        }
+    }
+    pending_count = kept;
+}
+
+/* The hash of the observer's first actions in a round, and of the results that
+ * it has after them. It determines the rest of the round. Until then, the round
+ * has involved no other host, so it depends only on the node's context. */
+static uint64_t search_find_outcome(struct world w, uint32_t observer)
+{
+    EACH_NUMBER(i) {
+        uint64_t actions = model_ask(&w, observer, i, false);
+        if (actions) {
+            return visited_hash(actions + i, w.seen[observer], sizeof *w.seen);
+        }
+    }
+    return 1;
+}
+
+/* Whether no other state of the node has had a round with the same outcome. */
+static bool search_is_round_new(const struct world *w, uint32_t observer,
+                                uint32_t node, uint64_t results)
+{
+    static struct {
+        uint64_t hash, outcome;
+    } * cache;
+    if (cache == NULL) {
+        cache = visited_map(OUTCOME_SLOTS * sizeof *cache);
+    }
+    const uint64_t key[] = {graph.nodes[node].context, results};
+    uint64_t hash = visited_hash(0, key, sizeof key);
+    size_t at = hash / 2 % OUTCOME_SLOTS;
+    if (cache[at].hash != hash) {
+        search_extend_path((struct step){STEP_ASK, observer});
+        cache[at].hash = hash;
+        cache[at].outcome = search_find_outcome(*w, observer);
+        depth--;
+    }
+    return graph_mark(&graph, node, cache[at].outcome);
+}
+
+/* `results` is the hash of the observer's. */
+static void search_visit_node(const struct world *w, uint32_t observer,
+                              uint32_t node, uint64_t results)
+{
+    uint32_t first = pending_count;
+    state_count++;
+    if (graph.nodes[node].context == 0) {
+        search_expand_node(w, observer, node);
+    }
+    bool is_new = search_is_round_new(w, observer, node, results);
+    search_try_asks(w, is_new ? HOSTS_MAX : observer);
+    for (uint32_t i = 0; i < graph.nodes[node].edge_count; i++) {
+        const struct edge e = graph.edges[graph.nodes[node].first_edge + i];
+        if (graph_mark(&graph, e.node, results)) {
+            struct world next = *w;
+            search_extend_path(e.step);
+            search_apply(&next, e.step);
+            checks_note_state(&next);
+            search_visit_node(&next, observer, e.node, results);
+            depth--;
+        }
+    }
+    search_visit_pending(first);
+}
+
+/* ---- the search ---- */
 
 static void search_visit(const struct world *w)
 {
@@ -276,14 +451,29 @@ static void search_visit(const struct world *w)
     state_count++;
     checks_remedy(w);
     empty_check_hosts(w);
-    search_expand(w);
+    search_try_asks(w, HOSTS_MAX);
+    search_try_events(w);
+    search_visit_pending(first);
+}
+
+/* Visits the successors from `first` on that are new, and removes them all. */
+static void search_visit_pending(uint32_t first)
+{
     for (uint32_t i = first; i < pending_count; i++) {
-        if (visited_add(&visited, pending[i].hash,
-                        search_rank(&pending[i].world))) {
-            path[depth++] = pending[i].step;
-            search_visit(&pending[i].world);
-            depth--;
+        const struct successor *s = &pending[i];
+        const struct world *w = &s->world;
+        search_extend_path(s->step);
+        if (s->observer < HOSTS_MAX) {
+            uint32_t node = graph_find(&graph, s->hash);
+            uint64_t results =
+                visited_hash(0, w->seen[s->observer], sizeof *w->seen);
+            if (graph_mark(&graph, node, results)) {
+                search_visit_node(w, s->observer, node, results);
+            }
+        } else if (visited_add(&visited, s->hash, search_rank(w))) {
+            search_visit(w);
         }
+        depth--;
     }
     pending_count = first;
 }
@@ -294,6 +484,7 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
     uint8_t all = (uint8_t)(BIT(layout.host_count) - 1);
     uint8_t voters = (uint8_t)(BIT(layout.voter_count) - 1);
     visited_clear(&visited);
+    graph_clear(&graph);
     checks_begin_layout();
     state_count = 0;
     for (uint32_t behind = 0; behind < all; behind++) {
@@ -313,9 +504,9 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
                 .data = {.exists = true, .length = behind & BIT(i) ? 1 : 2}};
         }
         model_elect(&w);
-        path[0] = (struct step){"behind", behind, 0};
+        path[0] = (struct step){STEP_BEHIND, behind};
         depth = 1;
-        if (visited_add(&visited, model_hash(&w), search_rank(&w))) {
+        if (visited_add(&visited, model_hash(&w, HOSTS_MAX), search_rank(&w))) {
             search_visit(&w);
         }
     }
