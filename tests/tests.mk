@@ -117,7 +117,7 @@ sim-coverage: $(BUILD)/life.cover
 life: $(BUILD)/life.rel $(BUILD)/life.san
 	@tests/sim.sh runs life $(BUILD) $(RUNS) $(SEED) $(JOBS)
 # Searches all states of a model around member_decide(): make member-model HOSTS=n.
-HOSTS ?= 3
+HOSTS ?= 4
 MODEL_FAULTS ?= 2
 MODEL_COMMANDS ?= 2
 $(BUILD)/member_model: $(patsubst %.c,$(BUILD)/bug/%.o,$(wildcard tests/member/*.c)) $(call archives,bug,member)

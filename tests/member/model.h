@@ -105,6 +105,21 @@ void visited_clear(struct visited *v);
 /* Zeroed memory for a large table. */
 void *visited_map(size_t size);
 
+enum step_kind {
+    STEP_BEHIND,
+    STEP_CRASH,
+    STEP_CUT,
+    STEP_LOSE_DISK,
+    STEP_DAMAGE,
+    STEP_REPAIR_LINKS,
+    STEP_START,
+    STEP_CATCH_UP,
+    STEP_LOOK,
+    STEP_LEAVE,
+    STEP_RECOVER,
+    STEP_ASK,
+    STEP_GIVE_UP,
+};
 struct step {
     uint8_t kind;
     uint8_t a, b; /* hosts, or sets of hosts */
@@ -202,6 +217,12 @@ void model_catch_up(struct world *w, uint32_t host);
 /* Whether the host reports the other one as a separate cluster. */
 bool model_reports_conflict(struct world *w, uint32_t host, uint32_t other);
 extern uint8_t model_advised_lost; /* by the last refusal */
+
+/* steps.c */
+void steps_apply(struct world *w, struct step s);
+void steps_print(const struct step *s);
+/* Whether a host asks all others in one step. */
+bool steps_has_rounds(void);
 
 /* checks.c */
 void checks_action(struct world *w, uint32_t host, const struct choice *d);

@@ -16,61 +16,21 @@ enum {
     COMMANDS_MAX = HISTORIES_MAX - 2,
     DEPTH_MAX = 4096,
     PENDING_MAX = 16 * DEPTH_MAX,
-    /* With more hosts, a round of requests is one step, or the states would not
-       fit in memory. */
-    INTERLEAVED_HOSTS_MAX = 3,
     OUTCOME_SLOTS = 1 << 21,
 };
 
 struct layout layout;
-
-/* ---- steps ---- */
-
-enum step_kind {
-    STEP_BEHIND,
-    STEP_CRASH,
-    STEP_CUT,
-    STEP_LOSE_DISK,
-    STEP_DAMAGE,
-    STEP_REPAIR_LINKS,
-    STEP_START,
-    STEP_CATCH_UP,
-    STEP_LOOK,
-    STEP_LEAVE,
-    STEP_RECOVER,
-    STEP_ASK,
-    STEP_GIVE_UP,
-};
 
 static struct step path[DEPTH_MAX];
 static uint32_t depth;
 
 void model_fail(const char *text, uint32_t host)
 {
-    static const char *const names[] = {
-        [STEP_BEHIND] = "behind",
-        [STEP_CRASH] = "crash",
-        [STEP_CUT] = "cut",
-        [STEP_LOSE_DISK] = "lose the disk",
-        [STEP_DAMAGE] = "damage the store",
-        [STEP_REPAIR_LINKS] = "repair the links",
-        [STEP_START] = "start",
-        [STEP_CATCH_UP] = "catch up",
-        [STEP_LOOK] = "look",
-        [STEP_LEAVE] = "cofre-leave",
-        [STEP_RECOVER] = "cofre-recover --yes, ask",
-        [STEP_ASK] = "ask",
-        [STEP_GIVE_UP] = "give up the command",
-    };
     printf("FAILED with %d voters, %d standbys%s:\n", layout.voter_count,
            layout.host_count - layout.voter_count,
            layout.has_witness ? " and a witness" : "");
     for (const struct step *s = path; s < path + depth; s++) {
-        printf("  %s %x %x", names[s->kind], s->a, s->b);
-        if (s->lost) {
-            printf(", with --lost %d", __builtin_ctz(s->lost));
-        }
-        putchar('\n');
+        steps_print(s);
     }
     if (host < HOSTS_MAX) {
         printf("host %" PRIu32 " %s\n", host, text);
@@ -78,108 +38,6 @@ void model_fail(const char *text, uint32_t host)
         printf("the cluster %s\n", text);
     }
     exit(1);
-}
-
-static void search_strike(struct world *w, struct step s)
-{
-    w->faults_left--;
-    if (s.kind == STEP_LOSE_DISK) {
-        model_wipe(w, s.a);
-    } else if (s.kind == STEP_DAMAGE) {
-        w->hosts[s.a].data.store = STORE_DAMAGED;
-        memset(w->seen[s.a], 0, sizeof w->seen[s.a]);
-    }
-    EACH_NUMBER(i) {
-        if (s.kind == STEP_CRASH && s.a & BIT(i)) {
-            model_stop(w, i);
-        } else if (s.kind == STEP_CUT) {
-            w->cut[i] |= s.a & BIT(i) ? s.b : s.b & BIT(i) ? s.a : 0;
-        }
-    }
-    model_elect(w);
-}
-
-static bool search_has_rounds(void)
-{
-    return layout.host_count > INTERLEAVED_HOSTS_MAX;
-}
-
-/* Whether another host may still send a claim to this one. */
-static bool search_has_rival(const struct world *w, uint32_t host)
-{
-    bool has_rival = w->commands_left;
-    EACH_NUMBER(i) {
-        has_rival |= i != host && w->hosts[i].request == MEMBER_RECOVER;
-    }
-    return has_rival;
-}
-
-/* cofre-leave needs no reports, so it only decides. */
-static void search_ask(struct world *w, uint32_t host, uint32_t other)
-{
-    bool is_leave = w->hosts[host].request == MEMBER_LEAVE;
-    if (is_leave || !search_has_rounds()) {
-        model_ask(w, host, is_leave ? host : other, false);
-        return;
-    }
-    EACH_NUMBER(i) {
-        if (w->hosts[host].request) {
-            model_ask(w, host, i, false);
-        }
-    }
-    /* The next round replaces the first result before it decides, so only the
-     * decision on a rival's claim could read it. */
-    if (!search_has_rival(w, host)) {
-        w->seen[host][0] = (struct sighting){0};
-    }
-}
-
-/* A command begins with its first step that changes anything. Until then, no
- * host could notice it, so an earlier beginning would add no behavior. */
-static void search_begin(struct world *w, struct step s)
-{
-    const struct world before = *w;
-    w->commands_left--;
-    model_begin_request(
-        w, s.a, s.kind == STEP_LEAVE ? MEMBER_LEAVE : MEMBER_RECOVER, s.lost);
-    search_ask(w, s.a, s.b);
-    struct world effect = *w;
-    effect.commands_left++;
-    effect.hosts[s.a].request = effect.hosts[s.a].declared_lost = 0;
-    if (memcmp(&effect, &before, sizeof effect) == 0) {
-        *w = before;
-    }
-}
-
-static void search_apply(struct world *w, struct step s)
-{
-    switch (s.kind) {
-    case STEP_REPAIR_LINKS:
-        memset(w->cut, 0, sizeof w->cut);
-        model_elect(w);
-        break;
-    case STEP_START:
-        model_start(w, s.a);
-        break;
-    case STEP_CATCH_UP:
-        model_catch_up(w, s.a);
-        break;
-    case STEP_LOOK:
-        model_look(w, s.a);
-        break;
-    case STEP_LEAVE:
-    case STEP_RECOVER:
-        search_begin(w, s);
-        break;
-    case STEP_ASK:
-        search_ask(w, s.a, s.b);
-        break;
-    case STEP_GIVE_UP:
-        model_end_request(w, s.a);
-        break;
-    default:
-        search_strike(w, s);
-    }
 }
 
 /* ---- successors ---- */
@@ -213,7 +71,7 @@ static void search_extend_path(struct step s)
 static uint32_t search_find_observer(const struct world *w)
 {
     static const struct sighting none[HOSTS_MAX];
-    if (w->commands_left || !search_has_rounds()) {
+    if (w->commands_left || !steps_has_rounds()) {
         return HOSTS_MAX;
     }
     EACH_NUMBER(i) {
@@ -241,7 +99,7 @@ static void search_try(const struct world *w, enum step_kind kind, uint32_t a,
     search_extend_path(step);
     struct successor *s = &pending[pending_count];
     s->world = *w;
-    search_apply(&s->world, step);
+    steps_apply(&s->world, step);
     depth--;
     if (memcmp(&s->world, w, sizeof *w) == 0) {
         return;
@@ -286,7 +144,7 @@ static void search_try_faults(const struct world *w)
 /* The number of different steps that a running cofre-recover can take. */
 static uint32_t search_count_asks(void)
 {
-    return search_has_rounds() ? 1 : layout.host_count;
+    return steps_has_rounds() ? 1 : layout.host_count;
 }
 
 /* Whether the host has begun a recovery of which a trace remains. For other
@@ -434,7 +292,7 @@ static void search_visit_node(const struct world *w, uint32_t observer,
         if (graph_mark(&graph, e.node, results)) {
             struct world next = *w;
             search_extend_path(e.step);
-            search_apply(&next, e.step);
+            steps_apply(&next, e.step);
             checks_note_state(&next);
             search_visit_node(&next, observer, e.node, results);
             depth--;
@@ -515,7 +373,12 @@ static uint64_t search_layout(uint32_t faults, uint32_t commands)
 
 int main(int argc, char **argv)
 {
-    uint32_t hosts_max = argc > 3 ? (uint32_t)atoi(argv[1]) : 0;
+    /* HOSTS may be a single layout: VOTERS+STANDBYS, and "w" for a witness. */
+    uint32_t first = 0, standbys = 0;
+    char suffix = 0;
+    bool is_single = argc > 3 && sscanf(argv[1], "%" SCNu32 "+%" SCNu32 "%c",
+                                        &first, &standbys, &suffix) > 1;
+    uint32_t hosts_max = first + standbys;
     uint32_t faults = argc > 3 ? (uint32_t)atoi(argv[2]) : 0;
     uint32_t commands = argc > 3 ? (uint32_t)atoi(argv[3]) : 0;
     uint64_t total = 0;
@@ -529,6 +392,10 @@ int main(int argc, char **argv)
         for (uint32_t voters = 1; voters <= hosts; voters++) {
             for (uint32_t witness = 0; witness <= (voters % 2 == 0);
                  witness++) {
+                if (is_single && (hosts != hosts_max || voters != first ||
+                                  witness != (suffix == 'w'))) {
+                    continue;
+                }
                 layout = (struct layout){(uint8_t)hosts, (uint8_t)voters,
                                          (uint8_t)witness};
                 uint64_t count = search_layout(faults, commands);
@@ -542,5 +409,5 @@ int main(int argc, char **argv)
         }
     }
     printf("%" PRIu64 " states in all\n", total);
-    return 0;
+    return total ? 0 : 2;
 }
