@@ -3,6 +3,7 @@
  * with no revoked certificate, and an allowed name. Whether it matches the
  * peer's address is checked after the handshake (tls_address.c).
  */
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
@@ -203,12 +204,10 @@ bool conn_common_name(const struct conn *c, struct buf *ret_name)
 
 /* ---- public functions ---- */
 
-/* OpenSSL calls this instead of its own verification. */
-static int net_tls_verify_callback(X509_STORE_CTX *store, void *rules)
+static int tls_verify_peer(X509_STORE_CTX *store, const struct tls_rules *r)
 {
     SSL *ssl =
         X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
-    const struct tls_rules *r = rules;
     struct buf *why = SSL_get_ex_data(ssl, why_index);
     X509 *cert = X509_STORE_CTX_get0_cert(store);
     if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) {
@@ -228,6 +227,16 @@ static int net_tls_verify_callback(X509_STORE_CTX *store, void *rules)
         return 0;
     }
     return 1;
+}
+
+/* OpenSSL calls this instead of its own verification. An error that remained in
+ * its queue would fail a handshake that then has to wait for more input. */
+static int net_tls_verify_callback(X509_STORE_CTX *store, void *rules)
+{
+    ERR_set_mark();
+    int is_good = tls_verify_peer(store, rules);
+    ERR_pop_to_mark();
+    return is_good;
 }
 
 bool tls_checks_address(const SSL *ssl)

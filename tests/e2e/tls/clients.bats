@@ -326,3 +326,16 @@ ends_in_days() { # DAYS CERTIFICATE
     secure --cert-file "$DIR/windows.pem"
     has "$(web "$URL/health")" true
 }
+
+# bats test_tags=access
+@test "a handshake succeeds if its records arrive one by one" {
+    local port version
+    port=$(free_port)
+    background relay python3 "$ROOT/tests/e2e/slow_relay.py" "$port" "$(<"$DIR/1.client")"
+    for version in TLS1.2 TLS1.3; do
+        secure --trusted-ca-file ca.pem --client-cert-auth --tls-max-version $version
+        wait_for 30 "$COFRECTL" --endpoints "https://localhost:$port" --dial-timeout 20s \
+            --cacert ca.pem --cert client.pem --key client.key put a 1
+        node_stop 1
+    done
+}
