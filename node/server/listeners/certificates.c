@@ -131,8 +131,10 @@ static int certificates_read_client_side(struct node *n, struct buf *why)
 static char *certificates_list_members(const struct node *n)
 {
     const struct config *c = n->config;
-    bool has_own_ca =
-        c->peer_tls.trusted_ca_file[0] && !n->certificates.shares_ca;
+    bool has_own_ca = c->peer_tls.trusted_ca_file[0] &&
+                      !n->certificates.shares_ca &&
+                      !pki_file_is_signed_by(c->peer_tls.trusted_ca_file,
+                                             c->client_tls.trusted_ca_file);
     const char *list = has_own_ca ? c->initial_cluster : "";
     struct buf names = BUF_INIT(SIZE_MAX);
     struct slice entry;

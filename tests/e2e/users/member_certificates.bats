@@ -67,6 +67,15 @@ is_peer() { # CERTIFICATE
     node_stop 1
     start 1 --trusted-ca-file ca.pem
     run ! is_peer m1
+    # Clients are checked against a root, which has also certified the peers' CA.
+    node_stop 1
+    "$COFRECTL" cert ca --dir upper --name upper
+    openssl x509 -in ca.pem -CA upper/ca.pem -CAkey upper/ca.key -clrext -out issued.pem \
+        -extfile <(echo basicConstraints=critical,CA:TRUE)
+    ETCD_PEER_TRUSTED_CA_FILE=issued.pem node_start 1 --trusted-ca-file upper/ca.pem \
+        --{listen,advertise}-client-urls="$(url_of 1)"
+    wait_for 60 is_peer node
+    run ! is_peer m1
 }
 
 @test "a finding reports a peer port that trusts the clients' CA" {
