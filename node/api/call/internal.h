@@ -31,9 +31,12 @@ enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
  * call's memory. An RPC with more state has a struct of its own, which begins
  * with this one.
  */
-/* Appends a Txn that takes back the applied entry, or nothing. */
-typedef void api_undo(struct api *a, const struct apply_out *out,
-                      struct buf *ret_txn);
+struct api_undo {
+    /* Appends a Txn that takes back the applied entry, or nothing. */
+    void (*encode)(struct api *a, const struct apply_out *out, int64_t note,
+                   struct buf *ret_txn);
+    int64_t note;
+};
 
 struct api_call {
     struct api *api;
@@ -70,8 +73,8 @@ struct api_call {
     void (*with_peers)(struct api_call *c); /* see api_call_take_peers() */
     /* Releases what the RPC holds outside the call's memory; may be NULL. */
     void (*release)(struct api_call *c);
-    api_undo
-        *undo; /* if the call ends before its entry is applied; may be NULL */
+    /* Used if the call ends before its entry is applied; may be zero. */
+    struct api_undo undo;
 };
 
 /* The part of a stream of watches. All zeros until its first request. */

@@ -27,7 +27,7 @@ struct detached_proposal {
     uint8_t *names;
     struct api_reserved reserved;
     bool is_own; /* proposed by this member, not by the client */
-    api_undo *undo;
+    struct api_undo undo;
 };
 
 static void free_detached(struct detached_proposal *o)
@@ -49,8 +49,8 @@ static bool detached_undo(struct detached_proposal *o)
 {
     struct buf txn = BUF_INIT(SIZE_MAX);
     struct replica_proposal *p = &o->proposal;
-    o->undo(o->api, &o->out, &txn);
-    o->undo = NULL;
+    o->undo.encode(o->api, &o->out, o->undo.note, &txn);
+    o->undo.encode = NULL;
     o->is_own = true;
     *p = (struct replica_proposal){.done = p->done, .out = p->out};
     bool has_entry =
@@ -80,7 +80,7 @@ static void detached_done(struct replica_proposal *p, int err)
                                     .is_own = o->is_own,
                                     .is_detached = true};
         api_call_report(o->api, &change, &o->entry);
-        if (o->undo && o->out.err == 0 && detached_undo(o)) {
+        if (o->undo.encode && o->out.err == 0 && detached_undo(o)) {
             return;
         }
     }

@@ -180,24 +180,35 @@ void api_session_wait(struct api_session *s, int gone,
 {
     s->next = next;
     s->gone = gone;
-    s->queued = true;
     queue_watch_predecessor(s);
 }
 
 /* ---- the end ---- */
-bool api_session_must_leave(struct api *a, const struct api_place *p)
+static int queue_find_predecessor(struct api *a, const struct api_place *p,
+                                  struct mvcc_kv *ret_kv)
 {
-    struct mvcc_kv before;
     const uint8_t *slash = memrchr(p->key.data, '/', p->key.size);
     struct slice prefix =
         slice_of(p->key.data, (size_t)(slash + 1 - p->key.data));
-    return p->create_revision == p->mod_revision ||
-           api_session_find(a, prefix, p->create_revision - 1, false,
-                            &before) == 0;
+    /* A member that fails to open a new store ends its calls without one. */
+    return *a->mvcc ? api_session_find(a, prefix, p->create_revision - 1, false,
+                                       ret_kv)
+                    : ERR_IO;
 }
 
-void api_session_encode_leave(const struct api_place *p, struct buf *ret_txn)
+void api_session_encode_leave(struct api *a, const struct api_place *p,
+                              struct buf *ret_txn)
 {
+    struct mvcc_kv before = {0};
+    bool has_existed = p->create_revision != p->mod_revision;
+    if (has_existed && queue_find_predecessor(a, p, &before) != 0) {
+        return;
+    }
+    Pb__Compare waits = PB__COMPARE__INIT;
+    waits.target = PB__COMPARE__COMPARE_TARGET__CREATE;
+    waits.target_union_case = PB__COMPARE__TARGET_UNION_CREATE_REVISION;
+    waits.create_revision = before.create_revision;
+    waits.key = proto_binary(before.key);
     Pb__Compare mine = PB__COMPARE__INIT;
     mine.target = PB__COMPARE__COMPARE_TARGET__MOD;
     mine.target_union_case = PB__COMPARE__TARGET_UNION_MOD_REVISION;
@@ -214,9 +225,10 @@ void api_session_encode_leave(const struct api_place *p, struct buf *ret_txn)
     then.request_case = PB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     then.request_delete_range = &del;
     Pb__TxnRequest txn = PB__TXN_REQUEST__INIT;
-    txn.compare = (Pb__Compare *[]){&mine};
+    txn.compare = (Pb__Compare *[]){&mine, &waits};
     txn.success = (Pb__RequestOp *[]){&then};
-    txn.n_compare = txn.n_success = 1;
+    txn.n_compare = 1u + has_existed;
+    txn.n_success = 1;
     size_t size = pb__txn_request__get_packed_size(&txn);
     uint8_t *data = mem_alloc(size);
     pb__txn_request__pack(&txn, data);
@@ -230,8 +242,12 @@ static void api_queue_leave(struct api_session *s)
 {
     struct buf txn = BUF_INIT(SIZE_MAX);
     api_session_encode_leave(
+        s->base.api,
         &(struct api_place){s->key, s->create_revision, s->mod_revision}, &txn);
-    api_propose_detached(s->base.api, s->base.call, ENTRY_TXN, buf_slice(&txn));
+    if (txn.size) {
+        api_propose_detached(s->base.api, s->base.call, ENTRY_TXN,
+                             buf_slice(&txn));
+    }
     buf_release(&txn);
 }
 

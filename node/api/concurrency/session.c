@@ -162,26 +162,29 @@ static struct slice api_session_key_of(const struct api_session *s)
     return slice_of(text, s->prefix.size + (size_t)n);
 }
 
-/* The key is empty if the Txn's last response is no Range. */
-static struct api_place session_read_place(const struct apply_out *out)
+/* The key in the Txn's last response; empty: that is no Range. */
+static struct slice session_find_kv(const struct apply_out *out)
 {
     struct slice txn = buf_slice(&out->body);
     struct slice op = session_find_field(txn, TXN_RESPONSE_RESPONSES).bytes;
     struct slice range =
         session_find_field(op, RESPONSE_OP_RESPONSE_RANGE).bytes;
-    struct slice kv = session_find_field(range, RANGE_RESPONSE_KVS).bytes;
-    int64_t created =
-        (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value;
-    return (struct api_place){session_find_field(kv, KEY_VALUE_KEY).bytes,
-                              created ? created : out->revision, out->revision};
+    return session_find_field(range, RANGE_RESPONSE_KVS).bytes;
 }
 
+/* `version`: that of the key before the proposal. A key that another call has
+ * written in the meantime stays, because that call may be this one's retry. */
 static void session_undo_enter(struct api *a, const struct apply_out *out,
-                               struct buf *ret_txn)
+                               int64_t version, struct buf *ret_txn)
 {
-    struct api_place p = session_read_place(out);
-    if (p.key.size && api_session_must_leave(a, &p)) {
-        api_session_encode_leave(&p, ret_txn);
+    struct slice kv = session_find_kv(out);
+    int64_t written = (int64_t)session_find_field(kv, KEY_VALUE_VERSION).value;
+    const struct api_place p = {
+        session_find_field(kv, KEY_VALUE_KEY).bytes,
+        (int64_t)session_find_field(kv, KEY_VALUE_CREATE_REVISION).value,
+        out->revision};
+    if (written == 1 || written == version + 1) {
+        api_session_encode_leave(a, &p, ret_txn);
     }
 }
 
@@ -193,14 +196,16 @@ static void session_go_on(struct api_call *c)
 static void session_entered(struct api_call *c)
 {
     struct api_session *s = api_session_of(c);
-    struct api_place p = session_read_place(&c->out);
-    p.key = s->key;
-    c->undo = NULL;
-    s->mod_revision = p.mod_revision;
-    s->create_revision = p.create_revision;
-    s->queued = api_session_must_leave(c->api, &p);
+    int64_t created = (int64_t)session_find_field(session_find_kv(&c->out),
+                                                  KEY_VALUE_CREATE_REVISION)
+                          .value;
+    c->undo.encode = NULL;
+    s->mod_revision = c->out.revision;
+    s->create_revision = created ? created : s->mod_revision;
+    s->queued = true;
     /* For an existing key, etcd reports the revision before the update. */
-    s->header_revision = p.mod_revision - (p.create_revision != p.mod_revision);
+    s->header_revision =
+        s->mod_revision - (s->create_revision != s->mod_revision);
     buf_release(&c->out.body);
     api_call_await(c, QUEUE_READ, session_go_on);
 }
@@ -247,7 +252,10 @@ void api_session_enter(struct api_session *s,
     } else {
         txn.n_success = 2;
     }
-    s->base.undo = session_undo_enter;
+    struct mvcc_stat known;
+    bool exists = mvcc_stat(*s->base.api->mvcc, s->key, &known) == 0;
+    s->base.undo =
+        (struct api_undo){session_undo_enter, exists ? known.version : 0};
     api_session_write(s, &txn, apply_cost_put(s->key, s->value),
                       session_entered);
 }

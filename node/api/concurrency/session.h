@@ -64,11 +64,12 @@ struct api_place {
     struct slice key;
     int64_t create_revision, mod_revision;
 };
-/* Whether the key must be deleted if the call ends now. One that has existed
- * before and is the oldest stays, because its owner may hold the lock. */
-bool api_session_must_leave(struct api *a, const struct api_place *p);
-/* A Txn that deletes the key, unless a later call has written it. */
-void api_session_encode_leave(const struct api_place *p, struct buf *ret_txn);
+/* Appends a Txn that deletes the key of a call that has ended, or nothing. It
+ * has no effect if a later call has written the key. If the key has existed
+ * before, another call may be granted the lock with it, so the Txn also has no
+ * effect once its predecessor is gone. */
+void api_session_encode_leave(struct api *a, const struct api_place *p,
+                              struct buf *ret_txn);
 
 void api_session_fail(struct api_call *c, int err);
 /* The response to Unlock, Proclaim and Resign: the header of the applied entry

@@ -68,8 +68,9 @@ signal_others() {
     for i in $(members); do [ "$i" = "$lead" ] || node_signal "$i" "$1"; done
 }
 
-@test "Lock calls that end before their entries are committed leave the queue, but keep a held lock" {
-    local lead id
+# Lease 1 holds the lock, and a call to the leader waits with lease 2. Sets `lead`.
+start_queue() {
+    local id
     cluster_init 3 --election-timeout 5000 --heartbeat-interval 100
     for id in 1 2 3; do node_start $id; done
     for id in 1 2 3; do wait_for 60 node_healthy $id; done
@@ -78,9 +79,35 @@ signal_others() {
     lock 30 1
     background waiter curl -s -m 120 -d '{"name":"bG9jaw==","lease":2}' "$(node_url "$lead")/v3/lock/lock"
     wait_for 30 has_queue "1 2"
+}
+
+@test "Lock calls that end before their entries are committed leave the queue, but keep a held lock" {
+    local lead id
+    start_queue
     signal_others STOP
     for id in 1 2 3; do run -28 lock 0.3 $id; done
     node_kill waiter
     signal_others CONT
     wait_for 30 has_queue 1
+}
+
+# bats test_tags=safety
+@test "the late cleanup of a canceled Lock call does not take the lock from another call" {
+    local lead slow
+    start_queue
+    slow=$((lead % 3 + 1))
+    ctl_on "$slow" get lock/2
+    node_signal "$lead" STOP
+    lead=$slow run -28 lock 0.5 2
+    pause 0.2 # The member is to notice the cancellation.
+    node_signal "$slow" STOP
+    node_signal "$lead" CONT
+    is_rewritten() { is 2 "$(ctl_on "$lead" get lock/2 -w json | jq '.kvs[0].version')"; }
+    wait_for 5 is_rewritten || true # A busy member may not have forwarded the call.
+    ctl_on "$lead" del lock/1
+    wait_for 30 grep -q '"key"' "$DIR/waiter.log"
+    node_signal "$slow" CONT
+    wait_for 30 ctl_on "$slow" put first 1
+    wait_for 30 ctl_on "$slow" put second 1
+    has_queue 2
 }
