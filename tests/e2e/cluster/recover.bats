@@ -103,7 +103,7 @@ lists_only() { # NAME...
     node_start 2
     wait_for 30 ctl_on 1 put b 1
     wait_for 60 has_value 2 b 1
-    is 1 "$(value_on 2 a)"
+    wait_for 60 has_value 2 a 1 # It may still be a learner.
     grep -q 'its data has been moved aside' "$DIR/2.log"
     is "" "$(find "$DIR" -name recover -o -name yields)"
 }
