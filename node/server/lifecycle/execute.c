@@ -192,6 +192,7 @@ static void execute_abandon(struct node *n, struct slice verdict)
         return;
     }
     execute_end_request(n, true, verdict);
+    node_request_await_exit(n);
     node_terminate(n, SIGTERM);
 }
 

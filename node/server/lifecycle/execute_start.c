@@ -309,6 +309,8 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
         struct member_decision d;
         member_decide(
             &(struct member_view){.state = &n->state, .start = &s.facts}, &d);
+        log_debug("next startup step", LOG_UINT("action", d.action),
+                  LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
         if (d.action != MEMBER_ASK_HOSTS && d.action != MEMBER_FORM) {
             execute_end_form(n, &s);
         }

@@ -54,6 +54,9 @@ void node_requests_listen(struct waker *w);
 bool node_request_take(const struct node *n, struct member_request *ret);
 void node_request_respond(const struct node *n, const struct member_request *rq,
                           bool is_granted, struct slice text);
+/* Blocks for up to two seconds until the command has exited. In a container,
+ * the exit of the node would kill it. */
+void node_request_await_exit(const struct node *n);
 /* Describes how old the copy of this standby is. The caller frees the text. */
 char *node_describe_copy_age(struct node *n);
 

@@ -1,10 +1,12 @@
 /* The operator's requests and their responses, as files in the data directory.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -66,6 +68,19 @@ void node_request_respond(const struct node *n, const struct member_request *rq,
     }
     buf_release(&content);
     free(path);
+}
+
+void node_request_await_exit(const struct node *n)
+{
+    enum { TRIES = 200, PAUSE_US = 10000 };
+    /* A command locks the directory until it exits. */
+    int fd = open(n->config->data_dir, O_RDONLY | O_CLOEXEC);
+    for (int i = 0;
+         i < TRIES && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+         i++) {
+        usleep(PAUSE_US);
+    }
+    close(fd);
 }
 
 char *node_describe_copy_age(struct node *n)
