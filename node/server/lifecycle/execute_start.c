@@ -13,6 +13,29 @@
 #include "server/neighbours/neighbours.h"
 #include "server/process/restart.h"
 
+static const char *const start_step_names[] = {
+    [MEMBER_SET_ASIDE] = "set-aside",
+    [MEMBER_ASK_HOSTS] = "ask-hosts",
+    [MEMBER_FORM] = "form",
+    [MEMBER_CREATE_LOG] = "create-log",
+    [MEMBER_OPEN_LOG] = "open-log",
+    [MEMBER_DROP_LOG] = "drop-log",
+    [MEMBER_MARK_OUTDATED] = "mark-outdated",
+    [MEMBER_REPLACE] = "replace",
+    [MEMBER_BEGIN_LOG] = "begin-log",
+    [MEMBER_CHECK_STORE] = "check-store",
+    [MEMBER_REBUILD_STORE] = "rebuild-store",
+    [MEMBER_REQUEST_STORE] = "request-store",
+    [MEMBER_PUT_STORE_BACK] = "put-store-back",
+    [MEMBER_OPEN_STORE] = "open-store",
+    [MEMBER_RESUME] = "resume",
+    [MEMBER_BEGIN_HISTORY] = "force",
+    [MEMBER_SERVE] = "serve",
+    [MEMBER_FAIL_LEFT_BEHIND] = "refuse-left-behind",
+    [MEMBER_FAIL_SALVAGED] = "refuse-salvaged",
+    [MEMBER_FAIL_LOG] = "refuse-log",
+};
+
 /* Reads the state, and looks which files the data directory has. */
 static int start_look(struct node *n, struct execute_start *s)
 {
@@ -309,7 +332,8 @@ int node_boot(struct node *n, boot_get_callbacks *get_callbacks)
         struct member_decision d;
         member_decide(
             &(struct member_view){.state = &n->state, .start = &s.facts}, &d);
-        log_debug("next startup step", LOG_UINT("action", d.action),
+        log_debug("next startup step",
+                  LOG_STR("step", start_step_names[d.action]),
                   LOG_STR("phase", lifecycle_phase_name(n->state.phase)));
         if (d.action != MEMBER_ASK_HOSTS && d.action != MEMBER_FORM) {
             execute_end_form(n, &s);
