@@ -365,7 +365,8 @@ def damage(folder, seed, repository, files):
     for name in os.listdir(files):
         match = re.fullmatch(r"changes-\w+-\w+-(\d+)-(\d+)-[\w-]+\.gz", name)
         first, last = map(int, match.groups()) if match else (0, 0)
-        if model.first < first <= last <= model.last:
+        # A snapshot can provide a single revision without its change file.
+        if model.first < first < last <= model.last:
             change_files.append((name, first, last))
     name, first, last = drawn.choice(sorted(change_files))
     path = os.path.join(files, name)
@@ -375,7 +376,8 @@ def damage(folder, seed, repository, files):
     with open(path, "wb") as file:
         file.write(whole[:at] + bytes([whole[at] ^ 0x20]) + whole[at + 1:])
     outcomes = {"named": 0, "right": 0}
-    for revision in [first - 1, last] + [drawn.randint(model.first, model.last) for _ in range(10)]:
+    others = [drawn.randint(model.first, model.last) for _ in range(9)]
+    for revision in [first - 1, first, last, *others]:
         words = ["undo", "--prefix", "app/", "--at", str(revision), "--from", repository]
         done = cofrectl(*words)
         if done.returncode:
