@@ -26,11 +26,6 @@ struct api_calls {
 
 enum api_waiting { API_IDLE, API_PROPOSED, API_READING };
 
-/*
- * A unary call that waits for a proposal, a read index or a condition, in the
- * call's memory. An RPC with more state has a struct of its own, which begins
- * with this one.
- */
 struct api_undo {
     /* Appends a Txn that takes back the applied entry, or nothing. */
     void (*encode)(struct api *a, const struct apply_out *out, int64_t note,
@@ -38,6 +33,11 @@ struct api_undo {
     int64_t note;
 };
 
+/*
+ * A unary call that waits for a proposal, a read index or a condition, in the
+ * call's memory. An RPC with more state has a struct of its own, which begins
+ * with this one.
+ */
 struct api_call {
     struct api *api;
     struct grpc_call *call;

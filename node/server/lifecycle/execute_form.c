@@ -186,8 +186,8 @@ int boot_check_no_restore(void)
     return ERR_INVALID;
 }
 
-static int form_found(struct node *n, struct execute_start *s,
-                      const struct formation_decision *d)
+static int form_bootstrap(struct node *n, struct execute_start *s,
+                          const struct formation_decision *d)
 {
     /* The report of a bootstrap member that has started; NULL: none has. */
     const struct formation_report *cluster = d->cluster;
@@ -251,7 +251,7 @@ static int form_act(struct node *n, struct execute_start *s,
     case FORMATION_WAIT:
         break;
     case FORMATION_BOOTSTRAP:
-        return form_found(n, s, d);
+        return form_bootstrap(n, s, d);
     case FORMATION_READ_BACKUPS:
     case FORMATION_RESTORE:
         return form_restore(s->form);
