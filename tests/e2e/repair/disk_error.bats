@@ -96,18 +96,29 @@ nothing_is_lost() { # FLAG...
     nothing_is_lost --wal-dir "$DIR/log"
 }
 
-@test "a node does not start while another program keeps unwritten pages of its store in memory" {
-    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
-    mkdir "$DIR/disk/data"
+# Fills the disk, and starts a program that maps the store. Fails if the mapped pages are all on
+# the disk, as they are when only a write of the file system's metadata has failed.
+hold_unwritten_pages() {
+    local store=$DIR/disk/data/member/store.mdb
     cluster_start --wal-dir "$DIR/log"
     disk_full_after 40
     put_until_it_ends 0
     echo 0 >"/sys/block/$device/mem_limit"
+    rm -f "$DIR/reader.log"
     background reader python3 -uc 'import mmap, os, sys, time
 pages = mmap.mmap(os.open(sys.argv[1], os.O_RDONLY), 0, prot=mmap.PROT_READ)
 print("mapped", len(pages[:]))
-time.sleep(300)' "$DIR/disk/data/member/store.mdb" 8>&-
+time.sleep(300)' "$store" 8>&-
     wait_for 30 grep -q mapped "$DIR/reader.log"
+    dd if="$store" iflag=direct bs=1M status=none | cmp -s - "$store" || return 0
+    node_kill reader
+    return 1
+}
+
+@test "a node does not start while another program keeps unwritten pages of its store in memory" {
+    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
+    mkdir "$DIR/disk/data"
+    wait_for 60 hold_unwritten_pages
     node_start 1 --wal-dir "$DIR/log"
     wait_for 60 node_dead 1
     grep -q "stop other programs that have the file open" "$DIR/1.log"
