@@ -96,6 +96,13 @@ struct api *api_new(const struct api_config *config)
     return a;
 }
 
+void api_set_memory(struct api *a, uint64_t memory_bytes,
+                    uint64_t write_work_max)
+{
+    a->config.memory_bytes = memory_bytes;
+    a->config.write_work_max = a->writes->gate.limit = write_work_max;
+}
+
 void api_free(struct api *a)
 {
     if (a) {

@@ -109,8 +109,9 @@ struct api_config {
      * mvcc_work(). A heavier write is applied alone, or rejected if the member
      * is strict (base/admission/memory.h). */
     uint64_t write_work_max;
-    bool has_write_limit;  /* The operator has set `write_work_max`. */
-    uint64_t memory_bytes; /* the memory of the process; 0: unknown */
+    bool has_write_limit; /* The operator has set `write_work_max`. */
+    /* The memory of the process; 0: unknown. */
+    _Atomic uint64_t memory_bytes;
     uint64_t election_timeout_ms;
     uint64_t request_timeout_ms;
     bool strict_reconfig; /* reject changes that could lose the quorum */
@@ -128,6 +129,9 @@ struct api_config {
 
 struct api *api_new(const struct api_config *config);
 void api_free(struct api *a);
+/* Replaces these two values of the configuration. */
+void api_set_memory(struct api *a, uint64_t memory_bytes,
+                    uint64_t write_work_max);
 /* Adds a table of RPCs, before api_methods() and api_add_hooks(). */
 void api_add_rpcs(struct api *a, const struct api_rpc *rpcs, void *state);
 /* No hook is called afterward. */

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <malloc.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 
 #include "clock.h"
 #include "machine.h"
+#include "minmax.h"
 
 enum {
     /* Unused memory at the end of one heap. */
@@ -29,10 +31,14 @@ enum {
     /* If the memory in use is above the threshold, trimming gains little. The
      * process must then grow by this fraction before the next attempt. */
     GROWTH_DIVISOR = 32,
-    /* The reserve is for the program's code, the store's pages, the kernel's
-     * buffers, and allocations between two measurements. */
-    RESERVE_BYTES = 8 << 20,
+    /* The reserve is for the program's code, the store's pages, and allocations
+     * between two measurements. */
+    RESERVE_BYTES = 4 << 20,
     RESERVE_DIVISOR = 16,
+    /* The kernel is assumed to take at least this much for the process. */
+    KERNEL_BYTES_MIN = 4 << 20,
+    /* Reading a control group's statistics takes a global lock. */
+    CHARGES_VALID_MS = 20,
     /* Below this fraction of the memory, the process is too small to be the
      * cause of a shortage on its machine. */
     SMALL_PROCESS_DIVISOR = 8,
@@ -47,9 +53,18 @@ static int statm_fd = -1, meminfo_fd = -1;
 static atomic_int_least64_t free_bytes;
 static atomic_uint_least64_t measured_ms; /* 0: `free_bytes` is outdated */
 static atomic_uint_least64_t next_trim_ms;
-static uint64_t memory_bytes;
+static atomic_uint_least64_t memory_bytes;
+static uint32_t heaps = 1;
 static atomic_uint_least64_t lowest_bytes; /* resident, since the last trim */
 static _Thread_local uint64_t unchecked_bytes;
+
+/* What counts toward the limit of the control group besides this process. */
+static struct {
+    pthread_mutex_t mutex;
+    int fd;
+    uint64_t read_ms;
+    struct machine_charges others;
+} group = {.mutex = PTHREAD_MUTEX_INITIALIZER, .fd = -1};
 
 struct heap_usage {
     uint64_t resident; /* without pages of files, which the kernel can drop */
@@ -72,12 +87,11 @@ static struct heap_usage heap_read_usage(void)
 
 bool heap_keep_freed(void)
 {
-    memory_bytes = machine_memory_bytes();
     /* Huge pages would make the untouched parts of buffers resident. */
     prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
     mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN);
     /* With one busy thread, more heaps do not make puts and gets faster. */
-    heap_set_count(1);
+    heap_set_limit(machine_memory_bytes());
     statm_fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     /* The program itself is a file. gVisor does not report that, and counts the
      * whole mapping of the store as resident. */
@@ -97,9 +111,25 @@ bool heap_is_measured(void)
 void heap_set_count(uint32_t count)
 {
     uint64_t kept = memory_bytes / KEPT_DIVISOR / count;
+    heaps = count;
     mallopt(M_ARENA_MAX, (int)count);
     mallopt(M_TRIM_THRESHOLD,
             kept < KEPT_BYTES_MAX ? (int)kept : KEPT_BYTES_MAX);
+}
+
+void heap_set_limit(uint64_t bytes)
+{
+    memory_bytes = bytes;
+    measured_ms = 0;
+    heap_set_count(heaps);
+    pthread_mutex_lock(&group.mutex);
+    if (group.fd >= 0) {
+        close(group.fd);
+    }
+    group.fd = machine_open_charges();
+    group.others = (struct machine_charges){0};
+    group.read_ms = 0;
+    pthread_mutex_unlock(&group.mutex);
 }
 
 void heap_count(size_t size)
@@ -164,14 +194,37 @@ static int64_t heap_available_bytes(void)
                                                            : INT64_MAX;
 }
 
+static struct machine_charges heap_other_charges(uint64_t resident)
+{
+    uint64_t now_ms = clock_rough_ms();
+    pthread_mutex_lock(&group.mutex);
+    if (group.fd >= 0 && now_ms >= group.read_ms + CHARGES_VALID_MS) {
+        struct machine_charges c = machine_read_charges(group.fd);
+        /* The kernel lets sockets exceed the limit, but not by this much. */
+        if (c.processes + c.kernel > 2 * memory_bytes) {
+            c = (struct machine_charges){0};
+        }
+        /* Another thread may have grown the process in the meantime. */
+        resident = max_u64(resident, heap_read_usage().resident);
+        c.processes -= min_u64(c.processes, resident);
+        group.others = c;
+        group.read_ms = now_ms;
+    }
+    struct machine_charges others = group.others;
+    pthread_mutex_unlock(&group.mutex);
+    return others;
+}
+
 static int64_t heap_measure_free(void)
 {
     struct heap_usage used = heap_read_usage();
+    struct machine_charges others = heap_other_charges(used.resident);
     struct rlimit data;
-    int64_t left = (int64_t)memory_bytes - (int64_t)used.resident;
+    int64_t left = (int64_t)memory_bytes - (int64_t)used.resident -
+                   max_i64((int64_t)others.kernel - KERNEL_BYTES_MIN, 0);
     if (used.resident > memory_bytes / SMALL_PROCESS_DIVISOR) {
-        int64_t available = heap_available_bytes();
-        left = available < left ? available : left;
+        left =
+            min_i64(left - (int64_t)others.processes, heap_available_bytes());
     }
     /* Idle connections map much more than they touch. */
     if (used.mapped > memory_bytes && getrlimit(RLIMIT_DATA, &data) == 0 &&
@@ -179,7 +232,8 @@ static int64_t heap_measure_free(void)
         int64_t unmapped = (int64_t)data.rlim_cur - (int64_t)used.mapped;
         left = unmapped < left ? unmapped : left;
     }
-    return left - RESERVE_BYTES - (int64_t)(memory_bytes / RESERVE_DIVISOR);
+    return left - KERNEL_BYTES_MIN - RESERVE_BYTES -
+           (int64_t)(memory_bytes / RESERVE_DIVISOR);
 }
 
 int64_t heap_free_bytes(int64_t wanted)

@@ -21,6 +21,8 @@ bool heap_keep_freed(void);
 /* Sets the number of malloc's heaps, so that several busy threads do not wait
  * for each other. */
 void heap_set_count(uint32_t count);
+/* Call when machine_memory_bytes() has changed. */
+void heap_set_limit(uint64_t bytes);
 /* Call before allocating `size` bytes. Any thread. */
 void heap_count(size_t size);
 /* realloc() for at least HEAP_HUGE_BYTES, which never has both copies of a huge

@@ -1,14 +1,32 @@
 /* Limits of memory and processors; see machine.h. */
 #include "machine.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "minmax.h"
+
 enum { GROUP_PATH_MAX = 4096 };
+/* More than any memory, and safe to add up. */
+#define CHARGE_BYTES_MAX (UINT64_C(1) << 56)
+
+/* A file that could not be opened for this reason may still have a limit. */
+static _Thread_local bool lacks_descriptors;
+
+static FILE *machine_open(const char *path)
+{
+    FILE *f = fopen(path, "re");
+    lacks_descriptors |= f == NULL && (errno == EMFILE || errno == ENFILE);
+    return f;
+}
 
 /* Reads up to two numbers from a file of a control group, and returns how many.
  * A missing file, or "max", has none. */
@@ -17,7 +35,7 @@ static int machine_read_numbers(const char *directory, const char *path,
 {
     char full[GROUP_PATH_MAX + 100];
     snprintf(full, sizeof full, "%s%s/%s", directory, path, name);
-    FILE *f = fopen(full, "re");
+    FILE *f = machine_open(full);
     int count = f ? fscanf(f, "%" SCNd64 " %" SCNd64, &ret[0], &ret[1]) : 0;
     if (f) {
         fclose(f);
@@ -65,15 +83,21 @@ static uint64_t machine_group_memory(const char *path)
     return lowest;
 }
 
+struct machine_limit {
+    uint64_t value;
+    char group[GROUP_PATH_MAX];
+};
+
 /* The lowest limit of this process's control groups and their ancestors. A
  * container sees its own group as the root; the group of a systemd service has
  * a path. */
-static uint64_t machine_lowest_limit(uint64_t (*limit_of)(const char *path),
-                                     const char *controller)
+static struct machine_limit
+machine_lowest_limit(uint64_t (*limit_of)(const char *path),
+                     const char *controller)
 {
-    uint64_t lowest = limit_of("");
+    struct machine_limit lowest = {.value = limit_of("")};
     char line[GROUP_PATH_MAX];
-    FILE *f = fopen("/proc/self/cgroup", "re");
+    FILE *f = machine_open("/proc/self/cgroup");
     while (f && fgets(line, sizeof line, f)) {
         char *path = strchr(line, '/');
         line[strcspn(line, "\n")] = '\0';
@@ -83,7 +107,10 @@ static uint64_t machine_lowest_limit(uint64_t (*limit_of)(const char *path),
             path && (strncmp(line, "0::", 3) == 0 || (name && name < path));
         for (; applies && *path; *strrchr(path, '/') = '\0') {
             uint64_t limit = limit_of(path);
-            lowest = limit < lowest ? limit : lowest;
+            if (limit < lowest.value) {
+                lowest.value = limit;
+                snprintf(lowest.group, sizeof lowest.group, "%s", path);
+            }
         }
     }
     if (f) {
@@ -97,22 +124,79 @@ size_t machine_page_bytes(void)
     return (size_t)sysconf(_SC_PAGESIZE);
 }
 
-uint64_t machine_memory_bytes(void)
+static uint64_t machine_memory_without_groups(void)
 {
     uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * machine_page_bytes();
-    uint64_t group = machine_lowest_limit(machine_group_memory, "memory");
     struct rlimit data;
-    bytes = group < bytes ? group : bytes;
     /* `ulimit -d` counts address space. One live block keeps the heap at its
      * largest size, and large blocks are mapped in addition to that. */
-    return getrlimit(RLIMIT_DATA, &data) == 0 && data.rlim_cur / 2 < bytes
-               ? data.rlim_cur / 2
+    return getrlimit(RLIMIT_DATA, &data) == 0
+               ? min_u64(bytes, data.rlim_cur / 2)
                : bytes;
+}
+
+uint64_t machine_memory_bytes(void)
+{
+    static atomic_uint_least64_t last_bytes;
+    lacks_descriptors = false;
+    uint64_t bytes =
+        min_u64(machine_lowest_limit(machine_group_memory, "memory").value,
+                machine_memory_without_groups());
+    if (!lacks_descriptors || last_bytes == 0) {
+        last_bytes = bytes;
+    }
+    return last_bytes;
+}
+
+int machine_open_charges(void)
+{
+    static const char *const directories[] = {
+        "/sys/fs/cgroup", "/sys/fs/cgroup/memory", /* version 1 */
+    };
+    const struct machine_limit limit =
+        machine_lowest_limit(machine_group_memory, "memory");
+    int fd = -1;
+    bool applies = limit.value <= machine_memory_without_groups();
+    for (size_t i = 0; applies && fd < 0 && i < 2; i++) {
+        char path[GROUP_PATH_MAX + 100];
+        snprintf(path, sizeof path, "%s%s/memory.stat", directories[i],
+                 limit.group);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
+    }
+    return fd;
+}
+
+/* The number in the line `name` of memory.stat; 0 if there is none. */
+static uint64_t machine_charge(const char *text, const char *name)
+{
+    char start[32];
+    int size = snprintf(start, sizeof start, "\n%s ", name);
+    const char *line = strstr(text, start);
+    return line ? min_u64(strtoull(line + size, NULL, 10), CHARGE_BYTES_MAX)
+                : 0;
+}
+
+/* Version 1 does not charge sockets to the limit, and reports the kernel's
+ * memory only together with caches that it can drop. */
+struct machine_charges machine_read_charges(int fd)
+{
+    char text[4096] = "\n";
+    if (pread(fd, text + 1, sizeof text - 2, 0) <= 0) {
+        return (struct machine_charges){0};
+    }
+    return (struct machine_charges){
+        .processes =
+            machine_charge(text, "anon") + machine_charge(text, "total_rss"),
+        .kernel = machine_charge(text, "sock") +
+                  machine_charge(text, "kernel_stack") +
+                  machine_charge(text, "pagetables") +
+                  machine_charge(text, "slab_unreclaimable"),
+    };
 }
 
 uint64_t machine_cpu_limit(void)
 {
-    return machine_lowest_limit(machine_group_cpus, "cpu");
+    return machine_lowest_limit(machine_group_cpus, "cpu").value;
 }
 
 double machine_start_time_s(pid_t process)

@@ -7,6 +7,7 @@
 #include "base/admission/memory.h"
 #include "clock.h"
 #include "heap.h"
+#include "log.h"
 #include "machine.h"
 #include "metric.h"
 
@@ -39,15 +40,29 @@ static const char *const queue_names[QUEUE_KINDS] = {
     [QUEUE_SHARE] = "share",
 };
 
-void process_budget_init(struct memory_budget *b)
+void process_budget_init(struct memory_budget *b, uint64_t memory_bytes)
 {
+    heap_set_limit(memory_bytes);
     *b = (struct memory_budget){
-        .unit = (int64_t)(machine_memory_bytes() / ADMIT_MEMORY_UNITS),
+        .unit = (int64_t)(memory_bytes / ADMIT_MEMORY_UNITS),
         .measure = heap_is_measured() ? heap_free_bytes : NULL,
         .trim = heap_is_measured() ? heap_trim : NULL,
         .clock_ms = clock_rough_ms,
         .accounts_mutex = PTHREAD_MUTEX_INITIALIZER,
     };
+}
+
+uint64_t process_budget_refresh(struct memory_budget *b)
+{
+    uint64_t bytes = machine_memory_bytes();
+    int64_t unit = (int64_t)(bytes / ADMIT_MEMORY_UNITS);
+    if (unit == b->unit) {
+        return 0;
+    }
+    log_info("the memory limit has changed", LOG_UINT("memory-bytes", bytes));
+    heap_set_limit(bytes);
+    b->unit = unit;
+    return bytes;
 }
 
 void process_budget_write_metrics(const struct memory_budget *b,

@@ -111,10 +111,11 @@ static int api_callbacks_start_io_threads(struct node *n)
     return err;
 }
 
-static uint64_t api_callbacks_write_work_max(const struct config *c)
+static uint64_t api_callbacks_write_work_max(const struct config *c,
+                                             uint64_t memory_bytes)
 {
     const uint64_t most = ADMIT_WRITE_LIMIT_MAX_WORK;
-    uint64_t part = machine_memory_bytes() / ADMIT_WRITE_LIMIT_DIVISOR;
+    uint64_t part = memory_bytes / ADMIT_WRITE_LIMIT_DIVISOR;
     uint64_t derived = part < most ? part : most;
     uint64_t least = ADMIT_WRITE_LIMIT_REQUEST_FACTOR * c->max_request_bytes;
     return c->max_write_work_bytes ? c->max_write_work_bytes
@@ -122,10 +123,21 @@ static uint64_t api_callbacks_write_work_max(const struct config *c)
                                    : least;
 }
 
+void node_follow_memory_limit(struct node *n)
+{
+    uint64_t bytes = process_budget_refresh(&n->budget);
+    if (bytes && n->admin) {
+        api_set_memory(n->api, bytes,
+                       api_callbacks_write_work_max(n->config, bytes));
+        admin_set_memory(n->admin, bytes);
+    }
+}
+
 int node_services_start(struct node *n)
 {
+    uint64_t memory_bytes = machine_memory_bytes();
     node_seed_request_ids(n);
-    process_budget_init(&n->budget);
+    process_budget_init(&n->budget, memory_bytes);
     struct watch_config wc = {
         .mvcc = &n->store.mvcc,
         .response_bytes_max = config_message_bytes_max(n->config),
@@ -149,9 +161,9 @@ int node_services_start(struct node *n)
         .quota_bytes = config_quota_bytes(n->config),
         .request_bytes_max = (uint32_t)n->config->max_request_bytes,
         .txn_ops_max = (uint32_t)n->config->max_txn_ops,
-        .write_work_max = api_callbacks_write_work_max(n->config),
+        .write_work_max = api_callbacks_write_work_max(n->config, memory_bytes),
         .has_write_limit = n->config->max_write_work_bytes > 0,
-        .memory_bytes = machine_memory_bytes(),
+        .memory_bytes = memory_bytes,
         .election_timeout_ms = n->config->election_timeout_ms,
         .request_timeout_ms = config_request_timeout_ms(n->config),
         .strict_reconfig = n->config->strict_reconfig_check,

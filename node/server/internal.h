@@ -25,6 +25,7 @@ void node_replica_callbacks(struct node *n,
 void node_peers_start(struct node *n);
 /* api_callbacks.c */
 int node_services_start(struct node *n);
+void node_follow_memory_limit(struct node *n);
 /* admin_callbacks.c */
 int node_admin_start(struct node *n);
 

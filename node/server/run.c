@@ -117,6 +117,7 @@ static void run_on_flush_timer(void *ctx)
 static void run_on_upkeep_timer(void *ctx)
 {
     struct node *n = ctx;
+    node_follow_memory_limit(n);
     if (n->store.db == NULL || n->store.mvcc == NULL) {
         return; /* a snapshot is being installed */
     }

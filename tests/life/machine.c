@@ -34,6 +34,11 @@ bool __wrap_heap_keep_freed(void)
     return true;
 }
 
+REPLACES(heap_set_limit);
+void __wrap_heap_set_limit(uint64_t bytes)
+{
+}
+
 REPLACES(machine_memory_bytes);
 uint64_t __wrap_machine_memory_bytes(void)
 {

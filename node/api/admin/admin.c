@@ -15,11 +15,17 @@ uint32_t admin_connections_max(uint64_t memory_bytes)
                                           : ADMIN_CONNECTIONS_MAX;
 }
 
+void admin_set_memory(struct admin *a, uint64_t bytes)
+{
+    a->config.memory_bytes = bytes;
+    a->connections_max = admin_connections_max(bytes);
+}
+
 int admin_new(const struct admin_config *config, struct admin **ret_admin)
 {
     struct admin *a = mem_zalloc(sizeof *a);
     a->config = *config;
-    a->connections_max = admin_connections_max(config->memory_bytes);
+    admin_set_memory(a, config->memory_bytes);
     a->callbacks = config->callbacks;
     buf_init(&a->metrics_text, ADMIN_BODY_MAX);
     list_init(&a->requests);

@@ -150,6 +150,8 @@ struct admin_config {
 
 /* ERR_IO. */
 int admin_new(const struct admin_config *config, struct admin **ret_admin);
+/* Replaces the configuration's `memory_bytes`. */
+void admin_set_memory(struct admin *a, uint64_t bytes);
 /* Responds to pending requests with 503. */
 void admin_free(struct admin *a);
 /* For `route` and `serve`: responds to a request and frees it. The body is

@@ -17,7 +17,7 @@
 
 struct memory_budget {
     /* The memory unit in bytes; see ADMIT_MEMORY_UNITS. 0: no limit. */
-    int64_t unit;
+    atomic_int_least64_t unit;
     /* See heap_free_bytes(). If this is NULL, the free memory is estimated from
      * `bytes`, and the process is strict. */
     int64_t (*measure)(int64_t wanted);

@@ -355,6 +355,14 @@ enum {
 /* ---- slow readers ---- */
 
 enum {
+    /* The unsent output that a socket keeps in the kernel. With more, the
+       progress of a slow reader would not be visible. */
+    ADMIT_UNSENT_MAX_BYTES = 256 << 10,
+    /* Divides the unit. A new socket keeps that much, divided by the number of
+       open files, so that all sockets above the minimum take about a unit. */
+    ADMIT_UNSENT_DIVISOR = 4,
+    /* Less would save nothing, because the kernel fills whole segments. */
+    ADMIT_UNSENT_MIN_BYTES = 16 << 10,
     /* Smaller changes of a connection's unread output are not worth an update
        of the shared counters. */
     ADMIT_OUTPUT_REPORT_BYTES = 16 << 10,

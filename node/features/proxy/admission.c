@@ -5,6 +5,7 @@
  * to wait for its client. Clients take turns. The proxy does not know users, so
  * a client is a token or an address.
  */
+#include "base/machine.h"
 #include "base/process_budget.h"
 #include "internal.h"
 
@@ -105,7 +106,7 @@ static void proxy_admission_retry(void *ctx)
 
 void proxy_admission_open(struct proxy *p)
 {
-    process_budget_init(&p->budget);
+    process_budget_init(&p->budget, machine_memory_bytes());
     fair_queue_init(&p->waiting, QUEUE_MEMORY);
     p->retry = timer_new(p->loop, proxy_admission_retry, p);
 }

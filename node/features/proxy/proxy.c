@@ -6,6 +6,7 @@
 #include "base/heap.h"
 #include "base/log.h"
 #include "base/machine.h"
+#include "base/process_budget.h"
 #include "internal.h"
 #include "proto/proto.h"
 
@@ -122,7 +123,7 @@ static int proxy_open_listener(struct proxy *p, const struct net_address *a,
                                                    : err_text(err)));
         return err;
     }
-    listener_limit_unsent(*ret);
+    listener_limit_unsent(*ret, &p->budget);
     if (tls) {
         listener_use_tls(*ret, tls);
     }
@@ -133,6 +134,10 @@ static void on_admin_timer(void *ctx)
 {
     struct proxy *p = ctx;
     if (p->admin) {
+        uint64_t memory_bytes = process_budget_refresh(&p->budget);
+        if (memory_bytes) {
+            admin_set_memory(p->admin, memory_bytes);
+        }
         admin_tick(p->admin, loop_now_ms(p->loop));
     }
 }

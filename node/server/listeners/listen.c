@@ -116,7 +116,7 @@ static int listen_open_url(struct node *n, const struct listen_group *d,
         listener_set_protocols(listeners[i], d->protocols);
     }
     if (err == 0 && listeners != n->listeners.peer) {
-        listener_limit_unsent(listeners[i]);
+        listener_limit_unsent(listeners[i], &n->budget);
     }
     if (err == 0 && urls[i].tls) {
         listener_use_tls(listeners[i], d->tls);

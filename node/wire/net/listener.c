@@ -13,9 +13,11 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/admission/memory.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/log.h"
+#include "base/minmax.h"
 #include "net/tls.h"
 
 enum {
@@ -28,7 +30,6 @@ enum {
     ACCEPT_BATCH_MAX = 1024,
     ACCEPTS_PER_MS = 16,
     ACCEPT_SLOWLY_MS = 5000,
-    UNSENT_BYTES_MAX = 256 << 10,
     WARN_INTERVAL_MS = 10000, /* minimum time between equal warnings */
 };
 
@@ -46,10 +47,11 @@ struct listener {
     struct tls *tls;  /* NULL: without TLS */
     bool takes_plain; /* also without TLS */
     enum net_protocols protocols;
-    struct list handshakes; /* connections in the TLS handshake */
-    int fd_end;             /* file descriptors from this one on are rejected */
-    uint64_t warned_ms;     /* when the last warning was logged; 0: never */
-    uint64_t refused;       /* connections since `warned_ms` */
+    const struct memory_budget *budget; /* NULL: unsent output has no limit */
+    struct list handshakes;             /* connections in the TLS handshake */
+    int fd_end;         /* file descriptors from this one on are rejected */
+    uint64_t warned_ms; /* when the last warning was logged; 0: never */
+    uint64_t refused;   /* connections since `warned_ms` */
     /* The last batch was full and ended at this time; 0: it was not full. */
     uint64_t backlog_ms;
 };
@@ -193,12 +195,29 @@ void listener_set_protocols(struct listener *li, enum net_protocols which)
     li->protocols = which;
 }
 
-/* Accepted sockets inherit the option. Unix sockets reject it, but their
- * buffers are small anyway. */
-void listener_limit_unsent(struct listener *li)
+/* Unix sockets reject the option, but their buffers are small anyway. */
+static void listener_set_unsent(int fd, int64_t bytes)
 {
-    setsockopt(li->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES_MAX},
+    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){(int)bytes},
                sizeof(int));
+}
+
+/* Accepted sockets inherit the option. */
+void listener_limit_unsent(struct listener *li,
+                           const struct memory_budget *budget)
+{
+    li->budget = budget;
+    listener_set_unsent(li->fd, ADMIT_UNSENT_MAX_BYTES);
+}
+
+/* A new descriptor has the lowest free number, so that many others are open. */
+static void listener_share_unsent(const struct listener *li, int fd)
+{
+    int64_t unit = li->budget ? li->budget->unit : 0;
+    int64_t bytes = unit / ADMIT_UNSENT_DIVISOR / (fd + 1);
+    if (unit && bytes < ADMIT_UNSENT_MAX_BYTES) {
+        listener_set_unsent(fd, max_i64(bytes, ADMIT_UNSENT_MIN_BYTES));
+    }
 }
 
 void listener_allow_plain(struct listener *li, bool allowed)
@@ -252,6 +271,7 @@ static void listener_on_acceptable(uv_poll_t *h, int status, int events)
             net_listener_refuse(li, fd);
             continue;
         }
+        listener_share_unsent(li, fd);
         if (li->tls) {
             net_listener_start_handshake(li, fd, &from, size);
             continue;

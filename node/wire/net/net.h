@@ -335,8 +335,11 @@ enum net_protocols { NET_HTTP1 = 1, NET_HTTP2 = 2 };
 void listener_set_protocols(struct listener *li, enum net_protocols which);
 /* Keeps little unsent output in the kernel, so that the progress of a slow
  * reader is visible. By default, a full socket takes no more output until its
- * client has read over a megabyte. */
-void listener_limit_unsent(struct listener *li);
+ * client has read over a megabyte. That output also counts toward the limit of
+ * a control group, so sockets keep less if `budget` is small for their number.
+ */
+void listener_limit_unsent(struct listener *li,
+                           const struct memory_budget *budget);
 /* With TLS: also accepts clients without TLS, which are detected by their first
  * byte. */
 void listener_allow_plain(struct listener *li, bool allowed);

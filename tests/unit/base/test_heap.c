@@ -2,6 +2,7 @@
  * instead of the sanitizer's, and measure the real resident size. */
 #include "../test.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -42,6 +43,20 @@ uint64_t __wrap_machine_memory_bytes(void);
 uint64_t __wrap_machine_memory_bytes(void)
 {
     return (uint64_t)MEMORY_MIB * MIB;
+}
+
+static struct machine_charges charges;
+
+int __wrap_machine_open_charges(void);
+int __wrap_machine_open_charges(void)
+{
+    return open("/dev/null", O_RDONLY);
+}
+
+struct machine_charges __wrap_machine_read_charges(int fd);
+struct machine_charges __wrap_machine_read_charges(int fd)
+{
+    return charges;
 }
 
 static uint64_t resident_mib(void)
@@ -124,6 +139,25 @@ static void the_heap_of_another_thread_shrinks(void **state)
     assert_true(resident_mib() < before + MEMORY_MIB / 16);
 }
 
+static int64_t free_mib_with(uint64_t processes_mib, uint64_t kernel_mib)
+{
+    charges = (struct machine_charges){processes_mib * MIB, kernel_mib * MIB};
+    heap_set_limit((uint64_t)MEMORY_MIB * MIB);
+    return heap_free_bytes(0) / MIB;
+}
+
+static void plausible_charges_of_the_group_are_not_free(void **state)
+{
+    void *large = use_mib(MEMORY_MIB / 4);
+    int64_t alone = free_mib_with(0, 0);
+    uint64_t own = resident_mib();
+    assert_in_range(alone - free_mib_with(own, 54), 48, 52);
+    assert_in_range(alone - free_mib_with(own + 30, 0), 28, 32);
+    assert_in_range(free_mib_with(own, 1 << 30), alone - 2, alone + 2);
+    free_mib_with(0, 0);
+    __libc_free(large);
+}
+
 int main(void)
 {
     if (!heap_keep_freed()) {
@@ -131,6 +165,8 @@ int main(void)
     }
     heap_set_count(4);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(plausible_charges_of_the_group_are_not_free,
+                               begin_without_freed_memory),
         cmocka_unit_test_setup(freed_memory_is_kept_far_from_the_limit,
                                begin_without_freed_memory),
         cmocka_unit_test_setup(freed_memory_makes_room_for_a_large_block,

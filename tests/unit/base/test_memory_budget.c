@@ -236,7 +236,10 @@ static void refusals_form_a_series_until_they_pause(void **state)
 static void follows_memory(void **state)
 {
     struct memory_budget budget;
-    process_budget_init(&budget);
+    process_budget_init(&budget, 800);
+    assert_int_equal(budget.unit, 100);
+    assert_int_equal(process_budget_refresh(&budget), machine_memory_bytes());
+    assert_int_equal(process_budget_refresh(&budget), 0);
     assert_int_equal(budget.unit, machine_memory_bytes() / 8);
     assert_true(budget.unit > 0);
 }
