@@ -260,9 +260,8 @@ static int trust_check_certificate(const struct trust_search *s, int depth)
         trust_excludes_wildcard(cert, sk_X509_value(s->chain, 0))) {
         return X509_V_ERR_EXCLUDED_VIOLATION;
     }
-    /* A root is exempt, because the peer need not send it to etcd either. */
     if (s->is_revoked && s->is_revoked(s->ctx, cert) &&
-        (depth == 0 || X509_self_signed(cert, 1) != 1)) {
+        trust_is_revocable(cert, depth)) {
         return X509_V_ERR_CERT_REVOKED;
     }
     return X509_V_OK;
@@ -416,6 +415,11 @@ static bool trust_search(struct trust_search *s)
     sk_X509_free(s->chain);
     sk_X509_pop_free(trusted, X509_free);
     return found;
+}
+
+bool trust_is_revocable(X509 *cert, int depth)
+{
+    return depth == 0 || X509_self_signed(cert, 1) != 1;
 }
 
 bool trust_verify(X509_STORE_CTX *store, bool is_client,

@@ -19,6 +19,9 @@
 bool trust_verify(X509_STORE_CTX *store, bool is_client,
                   bool (*is_revoked)(const void *ctx, X509 *cert),
                   const void *ctx);
+/* Whether a revocation applies to the certificate at `depth` of a chain. A root
+ * is exempt, because the peer need not send it to etcd either. */
+bool trust_is_revocable(X509 *cert, int depth);
 /* Has a client's context use trust_verify(). The caller must check the server's
  * name after the handshake, as libcurl does. */
 void trust_like_go(SSL_CTX *ctx);

@@ -44,6 +44,7 @@ struct loop {
     uint64_t accepts_slowly_until_ms; /* The clock is clock_rough_ms(). */
     uint64_t pass_ns;                 /* see loop_pass_ns(); 0: not read yet */
     struct timer *reaper;             /* closes the connections in `leaving` */
+    struct timer *revocations; /* see tls_revocation.c; NULL: not needed */
     struct list hooks;
     struct list conns;  /* all */
     uint64_t ended;     /* see loop_closed_count() */
@@ -183,6 +184,8 @@ struct conn {
     struct net_queue *queue;  /* NULL: the last read emptied the socket */
     uint64_t next_arrival_ms; /* arrival of the next bytes; 0: just now */
     uint64_t waited_ms;
+    bool is_revocable;        /* see tls_revocation.c */
+    uint64_t checked_version; /* see tls_session_is_revoked() */
     char remote[72];
 };
 

@@ -189,6 +189,7 @@ void loop_free(struct loop *l)
     net_bulk_free(l->heavy);
     net_lookups_free(l->lookups);
     timer_free(l->reaper);
+    timer_free(l->revocations);
     net_wakers_free(l);
     uv_close((uv_handle_t *)&l->check, NULL);
     uv_close((uv_handle_t *)&l->prepare, NULL);

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/mailbox.h"
-#include "net/internal.h"
+#include "net/tls.h"
 
 /* ---- functions ---- */
 
@@ -85,6 +85,7 @@ static void net_move_arrive(void *ctx)
         c->ops = m->ops;
         c->ops_ctx = m->ops_ctx;
         memcpy(c->remote, m->remote, sizeof c->remote);
+        tls_revocation_watch(c);
         m->arrived(m->ctx, c);
     }
     free(m);

@@ -36,4 +36,5 @@ void net_conn_make_plain(struct conn *c)
                                           NULL};
     c->ops = &plain;
     c->ops_ctx = NULL;
+    c->is_revocable = false;
 }

@@ -1,7 +1,8 @@
 /*
  * The TLS configuration of a server or a client. The certificate files are
- * checked before each handshake and read again when they have changed; if the
- * new ones are invalid, the old ones stay in force.
+ * checked before each handshake, and periodically if there is a revocation
+ * list. They are read again when they have changed; if the new ones are
+ * invalid, the old ones stay in force.
  */
 #include <pthread.h>
 #include <stddef.h>
@@ -44,10 +45,12 @@ struct stamp {
 
 struct tls {
     struct tls_config config;
-    uint32_t refs;         /* loop thread */
+    atomic_uint_least32_t refs;
     pthread_mutex_t mutex; /* protects the fields below */
     SSL_CTX *ctx;
     struct stamp stamps[FILE_COUNT];
+    uint64_t version;   /* of `ctx`, from 1 */
+    uint64_t polled_ms; /* see tls_session_is_revoked() */
 };
 
 static const char **tls_config_text(struct tls_config *c, int i)
@@ -97,6 +100,7 @@ static void tls_reload_changed(struct tls *t)
     if (ctx) {
         SSL_CTX_free(t->ctx);
         t->ctx = ctx;
+        t->version++;
         log_info("reloaded changed certificate files",
                  LOG_STR("cert-file", t->config.cert_file));
     } else {
@@ -107,14 +111,53 @@ static void tls_reload_changed(struct tls *t)
     buf_release(&why);
 }
 
+/* ---- sessions ---- */
+
+/* A session with a revocation list has a reference to its struct tls here. */
+static int owner_index;
+
+static void tls_free_owner(void *parent, void *t, CRYPTO_EX_DATA *data,
+                           int index, long argl, void *argp)
+{
+    tls_unref(t);
+}
+
+static void tls_make_index(void)
+{
+    owner_index = SSL_get_ex_new_index(0, NULL, NULL, NULL, tls_free_owner);
+}
+
+bool tls_session_is_revocable(const SSL *ssl)
+{
+    return SSL_get_ex_data(ssl, owner_index) != NULL;
+}
+
+bool tls_session_is_revoked(const SSL *ssl, uint64_t now_ms, uint64_t *version)
+{
+    struct tls *t = SSL_get_ex_data(ssl, owner_index);
+    pthread_mutex_lock(&t->mutex);
+    if (now_ms >= t->polled_ms + TLS_POLL_MS / 2) {
+        t->polled_ms = now_ms;
+        tls_reload_changed(t);
+    }
+    bool is_revoked = *version != t->version && tls_has_revoked(t->ctx, ssl);
+    *version = t->version;
+    pthread_mutex_unlock(&t->mutex);
+    return is_revoked;
+}
+
 SSL *tls_session(struct tls *t, struct buf *why)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, tls_make_index);
     pthread_mutex_lock(&t->mutex);
     tls_reload_changed(t);
     SSL *ssl = SSL_new(t->ctx);
     pthread_mutex_unlock(&t->mutex);
     if (ssl == NULL) {
         pem_first_error(why);
+    } else if (t->config.revoked_file[0]) {
+        SSL_set_ex_data(ssl, owner_index, tls_ref(t));
     }
     return ssl;
 }
@@ -151,6 +194,7 @@ int tls_new(const struct tls_config *config, struct tls **ret_tls,
         *text = mem_strdup(*text ? *text : "");
     }
     t->refs = 1;
+    t->version = 1;
     pthread_mutex_init(&t->mutex, NULL);
     if (!c->cert_file[0] != !c->key_file[0]) {
         buf_printf(why,

@@ -18,6 +18,8 @@ enum {
     TLS_HANDSHAKES_MAX = 1024, /* per loop, unfinished */
     /* A client that is silent for longer may be dropped. */
     TLS_SILENCE_MS = 1000,
+    /* A revocation list is checked this often for open connections. */
+    TLS_POLL_MS = 1000,
 };
 
 /* Makes an OpenSSL context. Every string of the configuration is set. NULL:
@@ -36,6 +38,9 @@ bool tls_has_name(X509 *cert, const char *name);
  * ERR_TOO_LARGE: it cannot be read. */
 int tls_common_name(X509 *cert, struct buf *to);
 
+/* Whether the list of `ctx` has a certificate that the session relies on. */
+bool tls_has_revoked(SSL_CTX *ctx, const SSL *ssl);
+
 /* Whether the peer's certificate must match its address. */
 bool tls_checks_address(const SSL *ssl);
 
@@ -46,6 +51,14 @@ const char *tls_server_name(const struct tls *t, const char *host);
 /* Makes a session with the current content of the files. Any thread. NULL:
  * `why` has the error. */
 SSL *tls_session(struct tls *t, struct buf *why);
+
+/* Whether the session was made with a revocation list. */
+bool tls_session_is_revocable(const SSL *ssl);
+/* Checks such a session against the current list, unless that is the version of
+ * the last call. *version is 0 at first. Any thread. */
+bool tls_session_is_revoked(const SSL *ssl, uint64_t now_ms, uint64_t *version);
+/* Closes the connection once its peer's certificate is revoked. */
+void tls_revocation_watch(struct conn *c);
 
 struct handshake_config {
     struct loop *loop;

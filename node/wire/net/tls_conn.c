@@ -156,6 +156,7 @@ void tls_conn_use(struct conn *c, SSL *ssl)
     static const struct conn_ops ops = {tls_recv, tls_send, tls_shut, tls_free};
     c->ops = &ops;
     c->ops_ctx = ssl;
+    tls_revocation_watch(c);
 }
 
 bool conn_is_tls(const struct conn *c)

@@ -19,7 +19,7 @@ struct tls_rules {
     char *domain; /* client: alternative name of the server; "": none */
     char *member_names, *member_common_names;
     char *exempt_common_names;
-    bool checks_address, rejects_clients;
+    bool checks_address, rejects_clients, is_revocable;
 };
 
 /* ---- data attached to OpenSSL's objects ---- */
@@ -58,17 +58,62 @@ void tls_set_reason_buffer(SSL *ssl, struct buf *why)
 /* ---- revocation ---- */
 
 /* Compares only the serial number, as etcd does. */
-static bool tls_verify_is_revoked(const void *rules, X509 *cert)
+static bool tls_verify_has_serial(const struct tls_rules *r,
+                                  const ASN1_INTEGER *serial)
 {
-    const struct tls_rules *r = rules;
     for (int i = 0; i < sk_X509_CRL_num(r->revoked); i++) {
         X509_REVOKED *entry = NULL;
         if (X509_CRL_get0_by_serial(sk_X509_CRL_value(r->revoked, i), &entry,
-                                    X509_get0_serialNumber(cert)) == 1) {
+                                    serial) == 1) {
             return true;
         }
     }
     return false;
+}
+
+static bool tls_verify_is_revoked(const void *rules, X509 *cert)
+{
+    return tls_verify_has_serial(rules, X509_get0_serialNumber(cert));
+}
+
+/* Stores the serial numbers of the chain that can be revoked, in DER. They go
+ * into the session's ticket, because a resumed session has no chain. */
+static bool tls_verify_note_serials(SSL *ssl, STACK_OF(X509) * chain)
+{
+    struct buf serials = BUF_INIT(SIZE_MAX);
+    bool is_noted = true;
+    for (int i = 0; is_noted && i < sk_X509_num(chain); i++) {
+        X509 *cert = sk_X509_value(chain, i);
+        if (trust_is_revocable(cert, i)) {
+            unsigned char *der = NULL;
+            int size = i2d_ASN1_INTEGER(X509_get0_serialNumber(cert), &der);
+            is_noted = size > 0;
+            buf_append(&serials, der, is_noted ? (size_t)size : 0);
+            OPENSSL_free(der);
+        }
+    }
+    is_noted = is_noted &&
+               SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl),
+                                               serials.data, serials.size) == 1;
+    buf_release(&serials);
+    return is_noted;
+}
+
+bool tls_has_revoked(SSL_CTX *ctx, const SSL *ssl)
+{
+    const struct tls_rules *r = SSL_CTX_get_ex_data(ctx, rules_index);
+    void *serials = NULL;
+    size_t size = 0;
+    SSL_SESSION_get0_ticket_appdata(SSL_get_session(ssl), &serials, &size);
+    const unsigned char *at = serials, *end = size ? at + size : at;
+    bool has = false;
+    for (ASN1_INTEGER *serial;
+         !has && at != end &&
+         (serial = d2i_ASN1_INTEGER(NULL, &at, end - at));) {
+        has = tls_verify_has_serial(r, serial);
+        ASN1_INTEGER_free(serial);
+    }
+    return has;
 }
 
 /* ---- allowed names ---- */
@@ -226,6 +271,11 @@ static int tls_verify_peer(X509_STORE_CTX *store, const struct tls_rules *r)
         X509_STORE_CTX_set_error(store, X509_V_ERR_HOSTNAME_MISMATCH);
         return 0;
     }
+    if (r->is_revocable &&
+        !tls_verify_note_serials(ssl, X509_STORE_CTX_get0_chain(store))) {
+        X509_STORE_CTX_set_error(store, X509_V_ERR_OUT_OF_MEM);
+        return 0;
+    }
     return 1;
 }
 
@@ -253,6 +303,7 @@ void tls_use_rules(SSL_CTX *ctx, const struct tls_config *config,
     pthread_once(&once, net_tls_verify_make_indexes);
     struct tls_rules *r = mem_zalloc(sizeof *r);
     r->revoked = revoked;
+    r->is_revocable = config->revoked_file[0];
     r->names = mem_strdup(config->allowed_names);
     r->common_names = mem_strdup(config->allowed_common_names);
     r->domain = mem_strdup(config->domain);
