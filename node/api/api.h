@@ -63,6 +63,8 @@ struct api_callbacks {
     /* Whether this member is a standby that cannot keep up with the voters, or
      * cannot reach them. May be NULL. */
     bool (*is_cut_off)(void *ctx);
+    /* Passes a login on such a standby to api_accept_login() on the others. */
+    void (*share_login)(void *ctx, struct slice login);
     /* The lowest api_entry_memory_max() that another member has reported. With
      * `refresh`, which is 0 at first, it asks for new reports, and returns 0
      * until they have arrived. May be NULL. */
@@ -145,6 +147,11 @@ void api_store_replaced(struct api *a);
  * serve reads by itself. Until then serializable reads wait for a read index,
  * and watches are rejected. */
 void api_set_joined(struct api *a);
+/* This member has applied all that was committed before it started. */
+void api_set_caught_up(struct api *a);
+/* Makes a login of the callback share_login() valid on this standby. False: it
+ * is none, or the user has another password here. */
+bool api_accept_login(struct api *a, struct slice login);
 /* A kind of call that was served only because the cluster version is inherited,
  * and its caller. Long names are truncated. */
 struct api_tolerated {

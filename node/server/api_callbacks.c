@@ -185,6 +185,7 @@ int node_services_start(struct node *n)
                       .check_limits = node_survey_check_limits,
                       .check_standbys = node_survey_check_standbys,
                       .is_cut_off = node_standby_is_cut_off,
+                      .share_login = node_share_login,
                       .peer_entry_memory = node_survey_entry_memory,
                       .check_quota = node_survey_check_quota,
                       .busy_part = api_callbacks_busy_part,

@@ -283,6 +283,8 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         peer_paths_promote(n, path + sizeof PROMOTE_PREFIX - 1, rq);
     } else if (strcmp(path, NODE_KEY_LEASE_PATH) == 0 && post) {
         node_key_lease_answer(n, body, rq);
+    } else if (strcmp(path, NODE_LOGIN_PATH) == 0 && post) {
+        node_login_answer(n, body, rq);
     } else if (strcmp(path, NODE_SNAPSHOT_PATH) == 0 && post) {
         node_snapshot_answer(n, body, rq);
     } else if (strcmp(path, PEER_ENTRIES_PATH) == 0 && post) {

@@ -203,6 +203,10 @@ void api_set_joined(struct api *a)
 {
 }
 
+void api_set_caught_up(struct api *a)
+{
+}
+
 void api_follow_rights(struct api *a)
 {
 }

@@ -23,12 +23,22 @@ void api_require_auth(struct api *a, bool is_required)
     a->calls->requires_auth = is_required;
 }
 
+/* Whether the method returns keys from the store without a read index. Ranges
+ * fall back to one, see api_can_read_locally(). */
+static bool api_reveals_keys(const struct api_rpc *rpc, uint32_t index)
+{
+    return index == RPC_Maintenance_Snapshot ||
+           (rpc->needs == RPC_NEEDS_KEYS && rpc->does == RPC_READS &&
+            index != RPC_KV_Range && index != RPC_KV_RangeStream);
+}
+
 int api_admit(struct api *a, const struct grpc_call *call)
 {
     const struct auth *auth = apply_auth(a->config.apply);
     const struct api_rpc *rpc = api_rpc_of(a, call);
     struct auth_caller caller;
-    if (a->calls->requires_auth && !auth_is_on(auth)) {
+    if ((a->calls->requires_auth && !auth_is_on(auth)) ||
+        (api_may_miss_auth(a) && api_reveals_keys(rpc, api_rpc_index(call)))) {
         return ERR_AGAIN;
     }
     if (!auth_is_on(auth) && rpc->needs == RPC_NEEDS_ENTRY) {
@@ -94,8 +104,9 @@ static uint64_t api_hold_limit_ms(struct api *a, const struct grpc_call *call)
                : timeout_ms;
 }
 
-/* Resumes a call that was held for its token, for authentication to be enabled
- * or for the versions of the members, or ends it. */
+/* Resumes a call that was held for its token, for authentication to be enabled,
+ * for this member to catch up or for the versions of the members, or ends it.
+ */
 static bool api_poll_held(struct waiter *w)
 {
     struct held_call *q = container_of(w, struct held_call, wait);

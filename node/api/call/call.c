@@ -88,6 +88,7 @@ static void api_call_read_done(struct replica_read *rd, int err)
     if (err) {
         api_call_fail(c, err);
     } else {
+        api_set_caught_up(a);
         api_call_take_turn(c, c->proceed);
     }
     api_meter_end(a, is_work);

@@ -14,7 +14,11 @@
 #include "internal.h"
 #include "proto/proto.h"
 
-enum { FIELDS = 5, PREFIX_SIZE = 16 };
+enum {
+    FIELDS = 5,
+    PREFIX_SIZE = 16,
+    SALT_SIZE = 29, /* the start of a bcrypt hash, with its version and cost */
+};
 
 /* Decodes the fields 1 to 4; these requests have no others. False: the request
  * is malformed, and the call is ended. It must not be proposed, because a
@@ -315,21 +319,72 @@ static void auth_login_applied(struct api_call *c)
     api_auth_compare(c);
 }
 
-/* The entry of a login changes only the tokens in memory. So a standby can
- * apply it without the log, but no other member then knows a simple token. */
-static void api_auth_apply_locally(struct api_call *c, struct slice entry)
+static void api_auth_encode_login(struct slice prefix, struct slice name,
+                                  struct buf *ret_entry)
 {
-    struct api *a = c->api;
-    int err = auth_apply(apply_auth(a->config.apply), ENTRY_AUTHENTICATE, entry,
-                         &(struct auth_caller){0},
-                         replica_status(a->config.replica)->applied,
-                         api_now_ms(a), &c->out.body);
-    c->out.revision = mvcc_revision(*a->mvcc);
+    proto_add_bytes(ret_entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, name);
+    proto_add_bytes(ret_entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
+                    prefix);
+}
+
+/* The entry of a login changes only the tokens in memory, so a standby can
+ * apply it without the log. The index is beyond any log, so that another
+ * standby waits briefly for a token that is still on its way. */
+static int api_auth_apply_locally(struct api *a, struct slice prefix,
+                                  struct slice name, struct buf *ret_response)
+{
+    const uint64_t index = UINT64_C(1) << 62;
+    struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
+    api_auth_encode_login(prefix, name, &entry);
+    int err = auth_apply(apply_auth(a->config.apply), ENTRY_AUTHENTICATE,
+                         buf_slice(&entry), &(struct auth_caller){0}, index,
+                         api_now_ms(a), ret_response);
+    buf_release(&entry);
+    return err;
+}
+
+/* A shared login is the token's letters, the salt and the user's name. The salt
+ * identifies the password that was checked, and reveals nothing about it. */
+static void api_auth_share(struct login *l, struct slice prefix)
+{
+    const struct api_callbacks *c = &l->job.base.api->config.callbacks;
+    struct buf login = BUF_INIT(SIZE_MAX);
+    buf_append_slice(&login, prefix);
+    buf_append(&login, l->job.hash, SALT_SIZE);
+    buf_append_slice(&login, l->job.name);
+    c->share_login(c->ctx, buf_slice(&login));
+    buf_release(&login);
+}
+
+bool api_accept_login(struct api *a, struct slice login)
+{
+    if (!api_is_standby(a) || login.size <= PREFIX_SIZE + SALT_SIZE) {
+        return false;
+    }
+    struct slice name = slice_from(login, PREFIX_SIZE + SALT_SIZE), hash;
+    struct buf response = BUF_INIT(APPLY_BODY_BYTES_MAX);
+    bool is_accepted =
+        auth_get_hash(apply_auth(a->config.apply), name, &hash) == 0 &&
+        slice_starts(hash, slice_of(login.data + PREFIX_SIZE, SALT_SIZE)) &&
+        api_auth_apply_locally(a, slice_of(login.data, PREFIX_SIZE), name,
+                               &response) == 0;
+    buf_release(&response);
+    return is_accepted;
+}
+
+static void api_auth_log_in_locally(struct login *l, struct slice prefix)
+{
+    struct api_call *c = &l->job.base;
+    int err = api_auth_apply_locally(c->api, prefix, l->job.name, &c->out.body);
+    c->out.revision = mvcc_revision(*c->api->mvcc);
     if (err) {
         api_fail(c->call, err);
-    } else {
-        auth_login_applied(c);
+        return;
     }
+    if (!auth_signer(apply_auth(c->api->config.apply))) {
+        api_auth_share(l, prefix);
+    }
+    auth_login_applied(c);
 }
 
 static void propose_token(struct password_job *s)
@@ -345,17 +400,15 @@ static void propose_token(struct password_job *s)
     for (size_t i = 0; i < sizeof prefix; i++) {
         prefix[i] = (uint8_t)letters[prefix[i] % (sizeof letters - 1)];
     }
-    struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
-    proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_NAME, l->job.name);
-    proto_add_bytes(&entry, INTERNAL_AUTHENTICATE_REQUEST_SIMPLE_TOKEN,
-                    slice_of(prefix, sizeof prefix));
     l->is_local = api_is_cut_off(s->base.api);
     if (l->is_local) {
-        api_auth_apply_locally(&s->base, buf_slice(&entry));
-    } else {
-        api_propose(&s->base, ENTRY_AUTHENTICATE, buf_slice(&entry),
-                    auth_login_applied);
+        api_auth_log_in_locally(l, slice_of(prefix, sizeof prefix));
+        return;
     }
+    struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
+    api_auth_encode_login(slice_of(prefix, sizeof prefix), l->job.name, &entry);
+    api_propose(&s->base, ENTRY_AUTHENTICATE, buf_slice(&entry),
+                auth_login_applied);
     buf_release(&entry);
 }
 

@@ -63,8 +63,9 @@ struct api {
     const struct auth *auth;
     struct limits *limits;
     struct quota_book *book;
-    bool has_joined;  /* see api_set_joined() */
-    uint64_t tick_ms; /* time of the last tick */
+    bool has_joined;    /* see api_set_joined() */
+    bool has_caught_up; /* see api_set_caught_up() */
+    uint64_t tick_ms;   /* time of the last tick */
     /* Encoded cluster_id and member_id, the start of each response header. */
     uint8_t ids[2 * (1 + VARINT_SIZE_MAX)];
     size_t ids_size;
@@ -119,11 +120,21 @@ static inline uint64_t api_clock_ms(const struct api *a)
     return a->config.loop ? loop_clock_ms(a->config.loop) : a->tick_ms;
 }
 
-/* Whether a read can be served without a read index. */
+bool api_is_standby(const struct api *a);
+
+/* Whether authentication may have been enabled while this member was down. A
+ * standby has to serve reads even if it never reaches the voters again. */
+static inline bool api_may_miss_auth(const struct api *a)
+{
+    return !a->has_caught_up && !auth_is_on(apply_auth(a->config.apply)) &&
+           !api_is_standby(a);
+}
+
+/* Whether keys can be read without a read index. */
 static inline bool api_can_read_locally(const struct api *a,
                                         bool is_serializable)
 {
-    return is_serializable && a->has_joined;
+    return is_serializable && a->has_joined && !api_may_miss_auth(a);
 }
 
 /* ---- authorize.c ---- */
@@ -192,7 +203,6 @@ void api_encode_ids(struct api *a);
 
 /* ---- rpc.c ---- */
 bool api_is_leader(const struct api *a);
-bool api_is_standby(const struct api *a);
 /* Whether this is a standby that is too far behind to rely on the voters. */
 bool api_is_cut_off(const struct api *a);
 

@@ -39,6 +39,11 @@ void api_set_joined(struct api *a)
     a->has_joined = true;
 }
 
+void api_set_caught_up(struct api *a)
+{
+    a->has_caught_up = true;
+}
+
 bool api_is_leader(const struct api *a)
 {
     return replica_status(a->config.replica)->role == RAFT_LEADER;

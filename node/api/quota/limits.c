@@ -245,7 +245,7 @@ void api_limits_list(struct grpc_call *call, struct slice message)
     }
     struct limits_list_call *l = api_call_new_sized(call, sizeof *l);
     l->fullest = r->fullest < FULLEST_MAX ? r->fullest : FULLEST_MAX;
-    if (api_can_read_locally(l->base.api, r->serializable)) {
+    if (r->serializable && l->base.api->has_joined) {
         api_call_take_turn(&l->base, api_limits_answer);
     } else {
         api_read(&l->base, api_limits_answer);

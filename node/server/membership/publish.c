@@ -62,6 +62,7 @@ static void publish_propose_attributes(struct node *n);
 static void published(struct node *n)
 {
     n->publish->is_published = true;
+    api_set_caught_up(n->api);
     struct buf text = BUF_INIT(64 << 10);
     buf_printf(&text, "{Name:%s ClientURLs:[", n->config->name);
     const struct url_list *urls = &n->config->advertise_client_urls;

@@ -29,6 +29,12 @@ void node_forward_key_lease(void *ctx, struct slice key,
 void node_key_lease_answer(struct node *n, struct slice key,
                            struct peer_request *rq);
 
+/* logins.c: sends a login to the other standbys, and receives theirs */
+#define NODE_LOGIN_PATH "/cofre/login"
+void node_share_login(void *ctx, struct slice login);
+void node_login_answer(struct node *n, struct slice login,
+                       struct peer_request *rq);
+
 /* Errors that the leader returns for a forwarded promotion, as etcd does. */
 #define FORWARD_NO_MEMBER_TEXT "membership: ID not found"
 #define FORWARD_NOT_A_LEARNER_TEXT \

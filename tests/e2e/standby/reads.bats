@@ -96,6 +96,29 @@ reads_while_cut_off() { # [FLAG...]
     reads_while_cut_off
 }
 
+# bats test_tags=access
+@test "standbys that are cut off accept each other's logins, unless they know another password" {
+    local token i
+    sites_init 1 3
+    sites_start
+    ctl_on 1 put app/a 1
+    enable_users
+    wait_for 30 logs_in_and_reads 4
+    node_stop 4
+    ctl_on 1 --user root:secret user passwd app --interactive=false <<<new
+    for i in 2 3; do wait_for 30 ctl_on "$i" --user app:new get app/a; done
+    node_kill 1
+    standby_start 4
+    log_in() { curl -sf -m 2 -d "{\"name\":\"app\",\"password\":\"$2\"}" "$(node_url "$1")/v3/auth/authenticate" | jq -er .token; }
+    read_on() { curl -s -H "Authorization: $token" -d '{"key":"YXBwL2E=","serializable":true}' "$(node_url "$1")/v3/kv/range"; }
+    is_shared() { token=$(log_in 2 new) && has "$(read_on 3)" '"value":"MQ=="'; }
+    wait_for 30 is_shared
+    logs_in_with_old() { token=$(log_in 4 pw); }
+    wait_for 30 logs_in_with_old
+    has "$(read_on 4)" '"value":"MQ=="'
+    has "$(read_on 3)" 'invalid auth token'
+}
+
 @test "a standby that is cut off also issues JWTs" {
     openssl genpkey -algorithm ed25519 -out "$BATS_TEST_TMPDIR/jwt.key"
     reads_while_cut_off --auth-token "jwt,priv-key=$BATS_TEST_TMPDIR/jwt.key,sign-method=EdDSA"

@@ -36,6 +36,26 @@ teardown() {
     refused "permission denied" as_ann get other
 }
 
+@test "a member that was down while authentication was enabled gives away no keys" {
+    start_cluster 3 --bcrypt-cost 4
+    ctl_on 3 put app/a confidential
+    node_stop 3
+    wait_for 30 ctl_on 1 user add root:secret
+    ctl_on 1 user grant-role root root
+    ctl_on 1 auth enable
+    node_stop 1
+    node_stop 2
+    node_start 3
+    wait_for 30 curl -sf "$(node_url 3)/livez"
+    ctl_on 3 endpoint status
+    run ! ctl_on 3 get app/a --consistency s --command-timeout 1s
+    run ! timeout 1 "$COFRECTL" --endpoints "$(node_url 3)" snapshot save copy.db
+    run curl -sN -m 1 "$(node_url 3)/v3/watch" -d '{"create_request":{"key":"YXBwL2E=","start_revision":1}}'
+    is "" "$output"
+    node_start 1
+    wait_for 30 refused "user name is empty" ctl_on 3 get app/a --consistency s
+}
+
 @test "a snapshot has the users, here and in an etcd" {
     [ -n "${ETCD:-}" ] && [ -n "$ETCDUTL" ] || skip "no stock etcd"
     start_cluster 1 --bcrypt-cost 4

@@ -490,6 +490,7 @@ static inline int world_new(void **state)
     };
     fake.api = api_new(&config);
     api_set_joined(fake.api);
+    api_set_caught_up(fake.api);
     fake.methods = api_methods(fake.api, &fake.method_count);
     lease_promote(fake.lessor, fake.now_ms, 0);
     return 0;
