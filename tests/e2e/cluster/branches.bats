@@ -251,7 +251,8 @@ start_learner_m2() {
     wait_for 40 node_dead 3
     node_start 3 --initial-cluster-state auto
     wait_for 60 grep -q 'has every write\|previous data contains' "$DIR/3.log"
-    run ! grep -q 'previous data contains writes' "$DIR/3.log"
+    # The node cannot determine it if it was killed before it had committed an entry as the leader.
+    run ! grep -q '"this member.s previous data contains writes' "$DIR/3.log"
 }
 
 @test "a member that is removed and joins again reports no missing writes" {
