@@ -107,7 +107,10 @@ use_slow_disks() {
 
 # Members that start later die at any system call that a hardened unit may forbid.
 use_hardened_unit() {
-    command -v systemd-analyze >/dev/null || skip "no systemd-analyze here"
+    if ! command -v systemd-analyze >/dev/null; then
+        echo "# left out: the filter of system calls, which needs systemd-analyze" >&3
+        return
+    fi
     printf '#!/bin/sh\nexec python3 "%s" "%s" "%s" "$@"\n' "$ROOT/tests/e2e/hardened.py" \
         "$ROOT/deploy/systemd/cofre.service" "$COFRE" >"$BATS_TEST_TMPDIR/hardened"
     chmod +x "$BATS_TEST_TMPDIR/hardened"

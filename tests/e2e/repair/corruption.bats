@@ -52,6 +52,7 @@ at_place() {
 # which has another value in its store.
 setup() {
     local try
+    use_hardened_unit
     cluster_init 3
     # An election with two rounds gives another term; then the run is repeated.
     for try in 1 2 3 4 5 6; do

@@ -20,6 +20,10 @@ setup_file() {
     cluster_stop
 }
 
+setup() {
+    use_hardened_unit
+}
+
 teardown() {
     writer_stop
     show_logs

@@ -4,6 +4,10 @@
 load ../helper
 load ../writer
 
+setup() {
+    use_hardened_unit
+}
+
 teardown() {
     writer_stop
     show_logs

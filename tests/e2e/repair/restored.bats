@@ -4,6 +4,10 @@
 # bats file_tags=safety
 load ../helper
 
+setup() {
+    use_hardened_unit
+}
+
 teardown() {
     show_logs
     cluster_stop

@@ -4,6 +4,10 @@
 load ../helper
 load ../branches
 
+setup() {
+    use_hardened_unit
+}
+
 teardown() {
     show_logs
     cluster_stop
