@@ -139,8 +139,11 @@ static void kvdb_size_compute(struct kvdb *db)
     s->filled_bytes = MAX(counted - MIN(empty, counted), row.plain_bytes);
     s->filled_free_bytes = counted - MIN(s->size_in_use_bytes, counted);
     /* Clients take the difference of the two sizes for what a defragmentation
-     * would free. So the size stays as high as free pages account for. */
-    uint64_t with_free = s->size_in_use_bytes + file - s->used_bytes;
+     * would free. So the size stays as high as free pages account for, but they
+     * never raise it above the file's size: the uncompressed size is the same
+     * on all members, whereas one that has received a snapshot has no free
+     * pages. */
+    uint64_t with_free = MIN(s->size_in_use_bytes + file - s->used_bytes, file);
     s->size_bytes = MAX(counted, MIN(s->size_bytes, with_free));
 }
 

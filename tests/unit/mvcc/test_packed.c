@@ -514,6 +514,24 @@ static void compaction_reports_the_freed_pages(void **state)
     fixture_close(&f);
 }
 
+/* A member that receives a snapshot has no free pages, as after a
+ * defragmentation. Monitors compare the sizes of the members. */
+static void size_above_the_file_omits_free_pages(void **state)
+{
+    struct fixture f;
+    fixture_new_stepped(&f);
+    put_texts(&f, 0, KEYS);
+    put_texts(&f, 0, KEYS);
+    assert_true(stats_of(&f).size_bytes > 2 * KEYS * 1000);
+    assert_int_equal(fixture_compact(&f, mvcc_revision(f.m)), 0);
+    struct kvdb_stats compacted = stats_of(&f);
+    assert_true(compacted.used_bytes < compacted.file_bytes);
+    assert_true(compacted.file_bytes < compacted.size_in_use_bytes);
+    defragment(&f);
+    assert_int_equal(stats_of(&f).size_bytes, compacted.size_bytes);
+    fixture_close(&f);
+}
+
 /* A registry of services. etcd 3.7 takes 120 bytes for each of these records.
  */
 static void quota_does_not_count_the_index(void **state)
@@ -798,6 +816,7 @@ int main(void)
         cmocka_unit_test(hexadecimal_values_are_compressed),
         cmocka_unit_test(quota_counts_uncompressed_records),
         cmocka_unit_test(compaction_reports_the_freed_pages),
+        cmocka_unit_test(size_above_the_file_omits_free_pages),
         cmocka_unit_test(quota_does_not_count_the_index),
         cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
