@@ -53,6 +53,7 @@ int node_check_settings(int argc, char **argv,
     server_add_features();
     if (config_load_dry_run(argc, argv, &c, &status) == CONFIG_RUN &&
         loop_new(&n.loop) == 0) {
+        peer_set_source(config_peer_source(&c));
         int err = node_read_certificates(&n);
         err = err ? err : check_peer_handshakes(&n);
         bool has_failed = node_read_auth_token(&n) != 0 || err;

@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "features/feature.h"
 #include "net/net.h"
+#include "peer/peer.h"
 #include "server.h"
 #include "server/lifecycle/executor.h"
 #include "server/process/restart.h"
@@ -36,6 +37,7 @@ int main(int argc, char **argv)
         c.force_new_cluster &= !restart_was_forced();
         process_drop_privileges(c.data_dir, c.wal_dir,
                                 config_may_need_root(&c));
+        peer_set_source(config_peer_source(&c));
         status = server_run(&c);
     }
     config_release(&c);

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
+#include "peer/peer.h"
 
 enum { OUT_BYTES_MAX = 192 << 20, OUT_BYTES_KEPT = 4 << 10 };
 
@@ -25,6 +26,8 @@ struct peer_client {
     const struct peer_client_events *events;
     void *ctx;
 };
+
+static struct net_address peer_source; /* see peer_set_source() */
 
 static void free_client(struct peer_client *c)
 {
@@ -190,6 +193,11 @@ void peer_client_limit(struct peer_client *c, uint64_t idle_ms)
 
 /* ---- public functions ---- */
 
+void peer_set_source(struct net_address source)
+{
+    peer_source = source;
+}
+
 struct peer_client *peer_client_new(struct loop *l, const struct url *url,
                                     struct tls *tls, uint64_t dial_timeout_ms,
                                     const struct peer_client_events *events,
@@ -208,6 +216,7 @@ struct peer_client *peer_client_new(struct loop *l, const struct url *url,
     } else {
         c->dial = net_dial_tls(l, &c->url.address, url->tls ? tls : NULL,
                                dial_timeout_ms, on_dialled, c);
+        net_dial_from(c->dial, &peer_source);
     }
     return c;
 }

@@ -169,6 +169,10 @@ static inline void peer_answer_text(struct peer_request *rq, int status,
 /* The request's Authorization field, "" when absent; borrowed. */
 const char *peer_request_authorization(const struct peer_request *rq);
 
+/* Sets the address from which this process connects to peers; see
+ * net_dial_from(). Call it before the first connection. */
+void peer_set_source(struct net_address source);
+
 /* A pool keeps connections open for a few seconds after their requests. It must
  * outlive these requests. */
 struct peer_pool {

@@ -26,8 +26,10 @@ enum {
     GATE_COMPACT_HASH_CHECK = 1 << 2,
     GATE_LEASE_CHECKPOINT = 1 << 4,
     GATE_LEASE_CHECKPOINT_PERSIST = 1 << 5,
+    GATE_SET_MEMBER_LOCAL_ADDR = 1 << 6,
 };
 
+struct net_address;
 struct url;
 
 struct url_list {
@@ -248,6 +250,10 @@ void config_gates_text(uint32_t gates, struct buf *out);
  */
 bool config_gate_at(uint32_t i, const char **ret_name, const char **ret_stage);
 bool config_gate_is_on(uint32_t gates, uint32_t i);
+/* The address from which to connect to peers, which it logs: with
+ * SetMemberLocalAddr, the first advertised IP address that is not loopback, as
+ * in etcd. An empty host: the kernel chooses. */
+struct net_address config_peer_source(const struct config *c);
 
 /* Whether peers need a particular name in their certificates. */
 static inline bool config_names_peers(const struct config *c)

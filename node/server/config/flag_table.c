@@ -125,7 +125,8 @@ static const struct flag core_flags[] = {
      AT(raft_write_timeout_ns), FLAG_DURATION, FLAG_WORKS, 0, FLAGS_RAFT},
     {"feature-gates", "",
      "features to enable or disable, as NAME=true,...: InitialCorruptCheck, "
-     "CompactHashCheck, LeaseCheckpoint, LeaseCheckpointPersist",
+     "CompactHashCheck, LeaseCheckpoint, LeaseCheckpointPersist, "
+     "SetMemberLocalAddr",
      AT(gates), FLAG_GATES, FLAG_WORKS, 0, FLAGS_STORE},
     {"initial-advertise-peer-urls", CONFIG_PEER_URL,
      "peer URLs to advertise to the rest of the cluster; when listening on "

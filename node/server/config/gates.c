@@ -4,10 +4,12 @@
  */
 #include <string.h>
 
+#include "base/address.h"
 #include "base/err.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "internal.h"
+#include "net/net.h"
 
 enum stage { ALPHA, BETA };
 enum use { WORKS, NO_EFFECT };
@@ -26,7 +28,7 @@ static const struct {
     {"LeaseCheckpoint", GATE_LEASE_CHECKPOINT, ALPHA, WORKS},
     /* Applied checkpoints are always persistent. */
     {"LeaseCheckpointPersist", GATE_LEASE_CHECKPOINT_PERSIST, ALPHA, WORKS},
-    {"SetMemberLocalAddr", 1 << 6, ALPHA, NO_EFFECT},
+    {"SetMemberLocalAddr", GATE_SET_MEMBER_LOCAL_ADDR, ALPHA, WORKS},
     {"FastLeaseKeepAlive", 1 << 7, BETA, NO_EFFECT},
     {"PriorityRequest", 1 << 8, ALPHA, NO_EFFECT},
 };
@@ -180,6 +182,31 @@ void config_gates_text(uint32_t on, struct buf *out)
         buf_printf(out, "%s%s=true", *last ? "," : "", next);
         last = next;
     }
+}
+
+struct net_address config_peer_source(const struct config *c)
+{
+    const struct url_list *own = &c->initial_advertise_peer_urls;
+    if (!(c->gates & GATE_SET_MEMBER_LOCAL_ADDR)) {
+        return (struct net_address){0};
+    }
+    for (uint32_t i = 0; i < own->count; i++) {
+        struct url url;
+        struct sockaddr_in6 ip;
+        const char *host = url.address.host;
+        if (url_parse(own->urls[i], &url) == 0 &&
+            (uv_inet_pton(AF_INET, host, &ip) == 0 ||
+             uv_ip6_addr(host, 0, &ip) == 0) &&
+            !address_host_is_loopback(host) && !address_host_is_any(host)) {
+            log_info("setting member local address",
+                     LOG_STR("LocalAddr", host));
+            url.address.port = 0;
+            return url.address;
+        }
+    }
+    log_warn("SetMemberLocalAddr has no effect, because no advertised peer URL "
+             "has an IP address other than loopback");
+    return (struct net_address){0};
 }
 
 int config_gates_verify(const struct config *c, struct buf *why)

@@ -55,6 +55,7 @@ struct dial {
     struct tls *tls;   /* NULL: none */
     char server_name[256];
     struct handshake *handshake;
+    const struct net_address *source; /* see net_dial_from(); may be NULL */
     /* See net_dial_restrict(); NULL: all addresses are allowed. */
     bool (*allows)(void *ctx, const struct sockaddr *address);
     void (*done)(void *ctx, struct conn *c, int err);
@@ -211,6 +212,12 @@ static int net_dial_start_attempt(struct dial *d, const struct addrinfo *ai)
         socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (d->fd < 0) {
         return ERR_IO;
+    }
+    struct sockaddr_storage from;
+    socklen_t size;
+    if (d->source && net_address_numeric(d->source, &from, &size) &&
+        from.ss_family == ai->ai_family) {
+        (void)!bind(d->fd, (struct sockaddr *)&from, size);
     }
     if (connect(d->fd, ai->ai_addr, ai->ai_addrlen) != 0 &&
         errno != EINPROGRESS) {
@@ -445,6 +452,11 @@ void net_dial_restrict(struct dial *d,
                                       const struct sockaddr *address))
 {
     d->allows = allows;
+}
+
+void net_dial_from(struct dial *d, const struct net_address *source)
+{
+    d->source = source;
 }
 
 void net_dial_cancel(struct dial *d)

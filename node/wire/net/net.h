@@ -374,6 +374,10 @@ struct dial *net_dial_through(struct conn *c, const struct net_address *a,
 void net_dial_restrict(struct dial *d,
                        bool (*allows)(void *ctx,
                                       const struct sockaddr *address));
+/* Connects from `source`, an IP address that must outlive the dial. If it is
+ * empty, of another family or not on this host, as behind NAT, the kernel
+ * chooses. Call it right after net_dial(). */
+void net_dial_from(struct dial *d, const struct net_address *source);
 /* The cause of this thread's last ERR_TLS. */
 const char *net_tls_reason(void);
 /* err_text(), but for ERR_TLS net_tls_reason(). */
