@@ -174,6 +174,8 @@ struct boot_client {
     const char *user; /* NAME or NAME:PASSWORD; "": none */
     const char *password;
     struct tls_config tls;
+    /* These can only lengthen the default timeouts. */
+    int64_t dial_timeout_ms, call_timeout_ms;
 };
 /* Calls a method of another cluster, or of this one's members, as a client.
  * NULL: `why` has the reason. */

@@ -183,7 +183,10 @@ int discovery_register(struct node *n, struct config *c)
                            .key_file = config_text(c, "discovery-key"),
                            .ca_file = config_text(c, "discovery-cacert"),
                            .skips_verify = config_is_on(
-                               c, "discovery-insecure-skip-tls-verify")}},
+                               c, "discovery-insecure-skip-tls-verify")},
+                   .dial_timeout_ms = c->discovery_dial_timeout_ns / 1000000,
+                   .call_timeout_ms =
+                       c->discovery_request_timeout_ns / 1000000},
         .prefix = mem_printf("/_etcd/registry/%s/",
                              config_text(c, "discovery-token")),
         .own = config_own_entry(c),

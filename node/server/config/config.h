@@ -69,6 +69,7 @@ struct config {
     bool initial_election_tick_advance;
     struct url_list listen_peer_urls;
     struct url_list listen_client_urls;
+    bool socket_reuse_port;
     uint64_t published_client_port; /* 0: none */
     /* empty: listen_client_urls serve HTTP, too */
     struct url_list listen_client_http_urls;
@@ -85,6 +86,8 @@ struct config {
     int64_t store_scrub_period_ns; /* <= 0: never */
     int64_t raft_read_timeout_ns;
     int64_t raft_write_timeout_ns;
+    int64_t discovery_dial_timeout_ns;
+    int64_t discovery_request_timeout_ns;
     struct config_tls client_tls;
     struct config_tls peer_tls;
     bool peer_allow_plaintext;

@@ -50,7 +50,8 @@ struct flag {
     enum flag_use use;
     uint64_t zero_means; /* value stored for 0; 0: no replacement */
     enum flag_group group;
-    bool is_secret; /* see flag_shown_value() */
+    bool is_secret;  /* see flag_shown_value() */
+    bool is_lenient; /* see flag_forgive() */
     /* Only for FLAG_RENAMED. With `implies`, the old flag is a switch that
      * gives its successor this value. */
     const char *successor;

@@ -156,12 +156,14 @@ static int flag_set_renamed(struct config *c, const struct flag *old,
 bool flag_forgive(const struct flag *f, const char *name, struct buf *why)
 {
     bool is_old = flag_is_obsolete(f);
-    if (is_old) {
-        log_warn("ignored an obsolete setting with an invalid value",
-                 LOG_STR("name", name), LOG_STR("error", buf_text(why)));
-        buf_reset(why, why->max);
+    if (!is_old && !f->is_lenient) {
+        return false;
     }
-    return is_old;
+    log_warn(is_old ? "ignored an obsolete setting with an invalid value"
+                    : "ignored a setting with an invalid value",
+             LOG_STR("name", name), LOG_STR("error", buf_text(why)));
+    buf_reset(why, why->max);
+    return true;
 }
 
 int flag_set(struct config *c, const struct flag *f, const char *value,

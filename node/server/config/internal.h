@@ -64,7 +64,8 @@ bool config_yaml_is_null(const char *text);
 char *config_yaml_value(const char *text, enum flag_type type);
 
 /* Handles the error of a variable or a key in the file. True: it has become a
- * warning, because etcd 3.7 ignores most of the names that are obsolete. */
+ * warning, because etcd 3.7 ignores most of the names that are obsolete, or
+ * because a release that ignored the flag has started with such a value. */
 bool flag_forgive(const struct flag *f, const char *name, struct buf *why);
 
 /* Reads the ETCD_* variables. A variable whose flag is also set makes the

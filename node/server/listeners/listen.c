@@ -130,6 +130,7 @@ static int listen_open_group(struct node *n, const struct listen_group *d)
     for (uint32_t i = 0; i < d->urls->count; i++) {
         int err = config_parse_listen_url(d->urls->urls[i], &urls[i]);
         if (err == 0) {
+            urls[i].address.shares_port = n->config->socket_reuse_port;
             err = listen_open_url(n, d, urls, i);
         }
         if (err) {

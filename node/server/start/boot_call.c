@@ -1,6 +1,7 @@
 /* Synchronous gRPC calls of a start, with the credentials of a client. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "boot.h"
 #include "proto/proto.h"
@@ -16,6 +17,7 @@ enum {
 struct boot_call_state {
     struct loop *loop;
     struct grpc_channel *channel;
+    uint64_t timeout_ms;
     const ProtobufCMessageDescriptor *type; /* type of the response */
     ProtobufCMessage *response;
     enum grpc_code code;
@@ -55,8 +57,8 @@ static ProtobufCMessage *boot_call_once(struct node *n,
     const char *const metadata[] = {token ? "token" : NULL, token, NULL};
     c->type = type;
     c->response = NULL;
-    struct grpc_client_call *call =
-        grpc_client_start(c->channel, path, metadata, CALL_MS, &handler, c);
+    struct grpc_client_call *call = grpc_client_start(
+        c->channel, path, metadata, c->timeout_ms, &handler, c);
     grpc_client_send(call, request);
     grpc_client_half_close(call);
     boot_run_loop(n);
@@ -99,13 +101,18 @@ ProtobufCMessage *boot_call(struct node *n, const struct boot_client *client,
                             const ProtobufCMessageDescriptor *type,
                             struct buf *why)
 {
-    struct boot_call_state c = {.loop = n->loop, .why = why};
+    struct boot_call_state c = {
+        .loop = n->loop,
+        .timeout_ms = (uint64_t)MAX(client->call_timeout_ms, CALL_MS),
+        .why = why,
+    };
     struct tls *tls = NULL;
     why->size = 0;
     if (uses_tls && tls_new(&client->tls, &tls, why) != 0) {
         return NULL;
     }
-    c.channel = grpc_channel_new(n->loop, to, DIAL_MS);
+    c.channel = grpc_channel_new(
+        n->loop, to, (uint64_t)MAX(client->dial_timeout_ms, DIAL_MS));
     if (tls) {
         grpc_channel_use_tls(c.channel, tls);
         tls_unref(tls);

@@ -306,7 +306,8 @@ static int listener_bind_error(int number)
     }
 }
 
-static int listener_try_bind(const struct sockaddr_storage *ss, socklen_t size,
+static int listener_try_bind(const struct net_address *a,
+                             const struct sockaddr_storage *ss, socklen_t size,
                              int *ret_fd)
 {
     int fd =
@@ -316,6 +317,9 @@ static int listener_try_bind(const struct sockaddr_storage *ss, socklen_t size,
     }
     int on = 1, off = 0;
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (a->shares_port) {
+        setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+    }
     if (ss->ss_family == AF_INET6) {
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
     }
@@ -337,24 +341,25 @@ static bool is_socket(const char *path)
 
 /* Binds a Unix socket. A socket file on which no process listens is a leftover
  * and is replaced. */
-static int listener_bind_unix(const struct sockaddr_storage *ss, socklen_t size,
-                              const char *path, int *ret_fd)
+static int listener_bind_unix(const struct net_address *a,
+                              const struct sockaddr_storage *ss, socklen_t size,
+                              int *ret_fd)
 {
-    int err = listener_try_bind(ss, size, ret_fd);
+    int err = listener_try_bind(a, ss, size, ret_fd);
     if (err != ERR_BUSY) {
         return err;
     }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    bool is_dead = fd >= 0 && is_socket(path) &&
+    bool is_dead = fd >= 0 && is_socket(a->path) &&
                    connect(fd, (const struct sockaddr *)ss, size) != 0 &&
                    errno == ECONNREFUSED;
     if (fd >= 0) {
         close(fd);
     }
-    if (!is_dead || unlink(path) != 0) {
+    if (!is_dead || unlink(a->path) != 0) {
         return ERR_BUSY;
     }
-    return listener_try_bind(ss, size, ret_fd);
+    return listener_try_bind(a, ss, size, ret_fd);
 }
 
 static int listener_bind_name(const struct net_address *a, int *ret_fd)
@@ -369,7 +374,7 @@ static int listener_bind_name(const struct net_address *a, int *ret_fd)
     for (struct addrinfo *it = list; it && err != 0; it = it->ai_next) {
         struct sockaddr_storage ss = {0};
         memcpy(&ss, it->ai_addr, it->ai_addrlen);
-        err = listener_try_bind(&ss, it->ai_addrlen, ret_fd);
+        err = listener_try_bind(a, &ss, it->ai_addrlen, ret_fd);
     }
     freeaddrinfo(list);
     return err;
@@ -383,11 +388,11 @@ static int listener_bind_any(const struct net_address *a, int *ret_fd)
     struct sockaddr_storage ss = {0};
     socklen_t size = 0;
     net_address_numeric(&any, &ss, &size);
-    int err = listener_try_bind(&ss, size, ret_fd);
+    int err = listener_try_bind(a, &ss, size, ret_fd);
     if (err == ERR_INVALID) { /* no IPv6 on this machine */
         any = (struct net_address){.host = "0.0.0.0", .port = a->port};
         net_address_numeric(&any, &ss, &size);
-        err = listener_try_bind(&ss, size, ret_fd);
+        err = listener_try_bind(a, &ss, size, ret_fd);
     }
     return err;
 }
@@ -402,8 +407,8 @@ static int listener_bind(const struct net_address *a, int *ret_fd)
     if (!net_address_numeric(a, &ss, &size)) {
         return listener_bind_name(a, ret_fd);
     }
-    return a->path[0] ? listener_bind_unix(&ss, size, a->path, ret_fd)
-                      : listener_try_bind(&ss, size, ret_fd);
+    return a->path[0] ? listener_bind_unix(a, &ss, size, ret_fd)
+                      : listener_try_bind(a, &ss, size, ret_fd);
 }
 
 static void listener_read_address(struct listener *li)

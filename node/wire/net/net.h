@@ -116,7 +116,8 @@ void loop_call(struct loop *l, void (*run)(void *ctx), void *ctx);
 struct net_address {
     char host[256];
     uint16_t port;
-    char path[108]; /* Unix socket; "": TCP. With a path, `host` is empty */
+    char path[108];   /* Unix socket; "": TCP. With a path, `host` is empty */
+    bool shares_port; /* a listener sets SO_REUSEPORT */
 };
 
 /* Whether it is a socket file or a privileged port, to listen on which may need

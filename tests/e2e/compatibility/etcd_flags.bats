@@ -105,6 +105,12 @@ is_notified() {
     has "${lines[-1]}" heartbeat-interval
 }
 
+@test "an invalid variable for a flag that once had no effect does not stop the node" {
+    ETCD_SOCKET_REUSE_PORT=yes ETCD_DISCOVERY_DIAL_TIMEOUT=5 ETCD_DISCOVERY_REQUEST_TIMEOUT=5 \
+        cluster_start
+    has_lines 3 "setting with an invalid value" cat "$DIR/1.log"
+}
+
 @test "the v2 proxy is rejected, and v2 discovery only by a member without data" {
     run -1 "$COFRE" --data-dir "$DIR/1.data" --proxy on
     has "$output" "cofre grpc-proxy start"

@@ -148,3 +148,39 @@ discover() {
         --discovery-user root --discovery-password secret
     wait_for 15 node_healthy 2
 }
+
+@test "--discovery-dial-timeout and -request-timeout: a node waits for a slow discovery service" {
+    local url
+    cluster_init 2
+    cd "$DIR"
+    new_ca ca
+    new_cert server ca serverAuth IP:127.0.0.1
+    url=https://127.0.0.1:$(free_port)
+    echo "m1=$(peer_url 1)" >initial
+    node_start 1 --listen-client-urls "$(node_url 1),$url" --cert-file server.pem --key-file server.key
+    wait_for 15 node_healthy 1
+    ctl_on 1 put /_etcd/registry/t/_config/size 1
+    node_signal 1 STOP
+    discover --discovery-endpoints "$url" --discovery-cacert ca.pem \
+        --discovery-dial-timeout 1h --discovery-request-timeout 1h
+    sleep 11 # the delay of the service: longer than both timeouts are without the flags
+    node_signal 1 CONT
+    wait_for 60 node_healthy 2
+    run ! grep "waiting for the discovery service" 2.log
+}
+
+@test "--socket-reuse-port: a node starts while another process has its ports" {
+    cluster_init 2
+    echo "m1=$(peer_url 1)" >"$DIR/initial"
+    cp "$DIR/1.client" "$DIR/2.client"
+    cp "$DIR/1.peer" "$DIR/2.peer"
+    node_start 1 --socket-reuse-port
+    wait_for 15 node_healthy 1
+    node_start 2 --initial-cluster "m2=$(peer_url 2)"
+    wait_for 15 node_dead 2
+    has "$(<"$DIR/2.log")" "address already in use"
+    node_start 2 --initial-cluster "m2=$(peer_url 2)" --socket-reuse-port
+    wait_for 15 grep -q "ready to serve client requests" "$DIR/2.log"
+    node_kill 1
+    wait_for 15 node_healthy 2
+}

@@ -109,7 +109,7 @@ static void lists_and_maps_are_no_values(void **state)
     char text[300], reason[100];
     for (size_t i = 0; i < flag_count; i++) {
         const struct flag *f = &flag_table[i];
-        if (f->use != FLAG_WORKS) {
+        if (f->use != FLAG_WORKS || f->is_lenient) {
             snprintf(text, sizeof text, "%s: {a: b}\n", f->name);
             take(text);
             continue;
