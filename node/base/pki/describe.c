@@ -139,6 +139,20 @@ void pki_describe_names(const struct pki_pair *p, struct buf *out)
     GENERAL_NAMES_free(names);
 }
 
+void pki_list_hosts(const struct pki_pair *p, struct buf *out)
+{
+    GENERAL_NAMES *names =
+        X509_get_ext_d2i(p->cert, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_DNS || name->type == GEN_IPADD) {
+            pki_describe_add_name(out, name);
+            buf_append_byte(out, '\n');
+        }
+    }
+    GENERAL_NAMES_free(names);
+}
+
 void pki_describe_end(const struct pki_pair *p, struct buf *out)
 {
     pki_describe_add_time(out, X509_get0_notAfter(p->cert));

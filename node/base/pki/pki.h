@@ -120,6 +120,8 @@ int64_t pki_seconds_left(const struct pki_pair *p);
 void pki_describe(const struct pki_pair *p, struct buf *out);
 /* "localhost, 127.0.0.1" */
 void pki_describe_names(const struct pki_pair *p, struct buf *out);
+/* Only the host names and IP addresses, each followed by a line break. */
+void pki_list_hosts(const struct pki_pair *p, struct buf *out);
 /* "2027-12-18 18:24 UTC" */
 void pki_describe_end(const struct pki_pair *p, struct buf *out);
 /* "EC P-256", "RSA, 2048 bits" */

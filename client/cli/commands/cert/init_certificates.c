@@ -13,6 +13,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/crc32c.h"
 #include "base/err.h"
 #include "base/text.h"
@@ -160,6 +161,24 @@ void init_log_trust(const struct init *c)
 
 /* ---- hosts and root ---- */
 
+static const char *init_issued_name(const struct init *c, const char *owner)
+{
+    return arena_printf(c->arena, "issued/%s", owner);
+}
+
+static void init_record_issued(const struct init *c, const char *owner,
+                               struct slice cert)
+{
+    const char *name = init_issued_name(c, owner);
+    const char *all = arena_printf(c->arena, "%s\n", init_read_text(c, name));
+
+    if (!memmem(all, strlen(all), cert.data, cert.size)) {
+        init_make_directory(init_path(c, INIT_OPERATOR, "issued"));
+        init_printf(c, INIT_OPERATOR, name, "%s%.*s", all, (int)cert.size,
+                    cert.data);
+    }
+}
+
 /* A certificate is public, so a leaked key would work again with a renewed one.
  * A revocation and a new CA therefore retire the key. */
 static bool init_needs_certificate(const struct init *c, const char *owner,
@@ -180,44 +199,65 @@ static bool init_needs_certificate(const struct init *c, const char *owner,
     if (!keeps_key) {
         init_retire(c, key_path);
     }
+    if (keeps_key) {
+        /* The operator may have issued it, and a removal must revoke it too. */
+        init_record_issued(c, owner, init_read(c, owner, basename(cert_path)));
+    }
     bool is_due = !keeps_key || pki_seconds_left(p) < RENEW_WITHIN_S;
     pki_free(p);
     buf_release(&why);
     return is_due;
 }
 
-static const char *init_issued_name(const struct init *c, const char *owner)
+/* Sets the hosts of `r` to those of the current certificate, to which the
+ * operator may have added some, and those that every member needs. Returns
+ * whether it lacks one of the latter. */
+static bool init_choose_hosts(const struct init *c, const char *owner,
+                              const char *cert_path, struct pki_request *r)
 {
-    return arena_printf(c->arena, "issued/%s", owner);
-}
-
-static void init_record_issued(const struct init *c, const char *owner,
-                               struct slice cert)
-{
-    const char *name = init_issued_name(c, owner);
-    const char *all = arena_printf(c->arena, "%s\n", init_read_text(c, name));
-
-    if (!memmem(all, strlen(all), cert.data, cert.size)) {
-        init_make_directory(init_path(c, INIT_OPERATOR, "issued"));
-        init_printf(c, INIT_OPERATOR, name, "%s%.*s", all, (int)cert.size,
-                    cert.data);
+    const char *const needed[] = {owner, INIT_MEMBER_NAME, "localhost",
+                                  "127.0.0.1", "::1"};
+    const size_t needed_count = sizeof needed / sizeof *needed;
+    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX), list = BUF_INIT(SIZE_MAX);
+    struct pki_pair *p = NULL;
+    if (pki_read(cert_path, &p, &why) == 0 && pki_has_cert(p)) {
+        pki_list_hosts(p, &list);
     }
+    const char **hosts =
+        arena_alloc(c->arena, (list.size + needed_count) * sizeof *hosts);
+    uint32_t count = 0;
+    for (char *rest = arena_strdup(c->arena, buf_text(&list)); *rest;) {
+        hosts[count++] = strsep(&rest, "\n");
+    }
+    uint32_t present = count;
+    for (size_t i = 0; i < needed_count; i++) {
+        bool has = false;
+        for (uint32_t k = 0; k < count; k++) {
+            has |= address_host_equal(hosts[k], needed[i]);
+        }
+        if (!has) {
+            hosts[count++] = needed[i];
+        }
+    }
+    r->hosts = hosts;
+    r->host_count = count;
+    pki_free(p);
+    buf_release(&list);
+    buf_release(&why);
+    return count > present;
 }
 
 void init_issue(const struct init *c, const char *owner)
 {
-    const char *const hosts[] = {owner, INIT_MEMBER_NAME, "localhost",
-                                 "127.0.0.1", "::1"};
     bool is_host = strcmp(owner, INIT_OPERATOR) != 0;
-    const struct pki_request r = {
-        .common_name = is_host ? INIT_MEMBER_NAME : "root",
-        .hosts = hosts,
-        .host_count = is_host ? sizeof hosts / sizeof *hosts : 0,
-        .days = CLI_CERT_DAYS,
-        .uses = PKI_FOR_CLIENTS | (is_host ? PKI_FOR_SERVERS : 0)};
+    struct pki_request r = {.common_name = is_host ? INIT_MEMBER_NAME : "root",
+                            .days = CLI_CERT_DAYS,
+                            .uses = PKI_FOR_CLIENTS |
+                                    (is_host ? PKI_FOR_SERVERS : 0)};
     const char *cert = init_path(c, owner, is_host ? "node.pem" : "root.pem");
     const char *key = init_path(c, owner, is_host ? "node.key" : "root.key");
-    if (init_needs_certificate(c, owner, cert, key)) {
+    bool lacks_host = is_host && init_choose_hosts(c, owner, cert, &r);
+    if (init_needs_certificate(c, owner, cert, key) || lacks_host) {
         init_make_pair(r, c->ca, cert, key);
         printf("Issued a certificate for %s.\n", is_host ? owner : "root");
     }
