@@ -78,6 +78,38 @@ init() {
     is $'A=1\nB="export 2"\nexported=3' "$(tail -n 3 c.example/cofre.env)"
 }
 
+@test "settings may have comments and any line ends, and mistakes are named" {
+    printf '%s\r' "# Don't" 'A=1 # one' "B='2 # two' # quoted" 'C=a#b' 'D= # none' 'E="x\" #' 'y"' \
+        'BACKUP_KEEP=2' 'BACKUP_KEPT=3' "F='open" >operator/settings.env
+    run -0 init
+    is $'# Don\'t\nA=1\nB=\'2 # two\'\nC=a#b\nD=\nE="x\\" #\ny"\nBACKUP_KEEP=2\nBACKUP_KEPT=3\nF=\'open' \
+        "$(tail -n 10 c.example/cofre.env)"
+    is $'line 9: unknown setting BACKUP_KEPT\nline 10: a quote is not closed' "$(grep -o 'line .*' <<<"$output")"
+    grep -oh 'BACKUP_[A-Z_]*' "$ROOT"/deploy/{production/compose.yml,systemd/cofre-backup.service} |
+        sed 's/$/=1/' >operator/settings.env
+    run -0 init
+    run ! grep 'unknown setting' <<<"$output"
+}
+
+# bats test_tags=access
+@test "a host's certificate gets the names of a member, and keeps the operator's" {
+    local step
+    names() { openssl x509 -in c.example/node.pem -noout -ext subjectAltName | grep -o 'DNS:[^,]*' | sort | xargs; }
+    "$COFRECTL" cert node node '*.lb.example' --force --dir c.example --ca operator/ca.pem
+    cp c.example/node.pem own.pem
+    init
+    is 'DNS:*.lb.example DNS:c.example DNS:cofre-member DNS:localhost DNS:node' "$(names)"
+    run ! grep Issued <<<"$(init)"
+    cp -a . "$BATS_FILE_TMPDIR/removal"
+    "$COFRECTL" cert renew --days 30 --ca operator/ca.pem c.example/node.pem
+    for step in trust sign finish; do init --rotate-ca "$step"; done
+    is 'DNS:*.lb.example DNS:c.example DNS:cofre-member DNS:localhost DNS:node' "$(names)"
+    cd "$BATS_FILE_TMPDIR/removal"
+    init --remove c.example
+    run ! openssl verify -crl_check -CAfile operator/trusted.pem -CRLfile operator/revoked.crl own.pem
+    has "$output" "certificate revoked"
+}
+
 # bats test_tags=access
 @test "only revocations and rotations make a copy outdated" {
     local step

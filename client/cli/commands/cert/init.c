@@ -275,31 +275,11 @@ static void init_write_context(const struct init *c, const struct init_hosts *h)
 
 /* ---- a host's directory ---- */
 
-/* Removes `export`, because systemd ignores a line that begins with it. */
-static const char *init_read_settings(const struct init *c)
-{
-    static const char word[] = "export";
-    char *text = init_read_text(c, "settings.env"), *to = text;
-    for (const char *line = text; *line;) {
-        const char *first = line + strspn(line, " \t");
-        if (strncmp(first, word, strlen(word)) == 0) {
-            size_t blanks = strspn(first + strlen(word), " \t");
-            line = blanks ? first + strlen(word) + blanks : line;
-        }
-        size_t size = strcspn(line, "\n");
-        size += line[size] == '\n';
-        memmove(to, line, size);
-        to += size;
-        line += size;
-    }
-    *to = '\0';
-    return text;
-}
-
 /* One job writes to a shared destination. Without one, each host keeps its own
  * backups. */
 static void init_write_settings(const struct init *c,
-                                const struct init_sites *s, const char *host)
+                                const struct init_sites *s, const char *host,
+                                const char *settings)
 {
     const char *shared = init_read_text(c, "backup-to");
     const char *hosts = init_join_hosts(c->arena, &s->main, ",", false);
@@ -319,7 +299,7 @@ static void init_write_settings(const struct init *c,
                 production_cofre_env, host, hosts,
                 init_find_host(&s->main, host) == 0 || !*shared ? "backup" : "",
                 *shared ? shared : LOCAL_BACKUPS,
-                *shared == '/' ? shared : LOCAL_BACKUPS, init_read_settings(c));
+                *shared == '/' ? shared : LOCAL_BACKUPS, settings);
 }
 
 static void init_write_host(const struct init *c, const char *host,
@@ -402,6 +382,7 @@ static void init_run(struct cli *x, int argc, char **argv)
     c.root = root;
     init_create_missing(&c);
     init_read_users(&c, &users);
+    const char *settings = init_read_settings(&c);
     init_open_ca(&c, pflag_text(&x->flags, "rotate-ca"));
     if (*backups) {
         init_printf(&c, INIT_OPERATOR, "backup-to", "%s\n", backups);
@@ -420,7 +401,7 @@ static void init_run(struct cli *x, int argc, char **argv)
     init_log_trust(&c);
     for (size_t i = 0; i < hosts->count; i++) {
         init_write_host(&c, hosts->list[i], buf_slice(&users));
-        init_write_settings(&c, &sites, hosts->list[i]);
+        init_write_settings(&c, &sites, hosts->list[i], settings);
     }
     /* This is written first, so that a new standby is never taken for a voter.
      */

@@ -31,13 +31,18 @@ void init_retire(const struct init *c, const char *path);
 /* The text is in the arena. */
 struct slice init_read(const struct init *c, const char *owner,
                        const char *name);
-/* The operator's file, without a byte order mark, carriage returns or final
- * line breaks; "": it does not exist. */
+/* The operator's file, with Unix line ends, and without a byte order mark or
+ * final line breaks; "": it does not exist. */
 char *init_read_text(const struct init *c, const char *name);
 void init_write(const struct init *c, const char *owner, const char *name,
                 struct slice bytes);
 void init_printf(const struct init *c, const char *owner, const char *name,
                  const char *format, ...) __attribute__((format(printf, 4, 5)));
+
+/* ---- init_settings.c ---- */
+/* operator/settings.env, in a form that systemd and Compose read alike. Prints
+ * warnings about likely mistakes. */
+const char *init_read_settings(const struct init *c);
 
 /* ---- init_certificates.c ---- */
 /* Creates the CA or takes a step of its rotation, and sets c->ca. */

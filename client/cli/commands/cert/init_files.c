@@ -67,6 +67,9 @@ char *init_read_text(const struct init *c, const char *name)
         }
         if (bytes.data[i] != '\r') {
             *end++ = (char)bytes.data[i];
+        } else if (i + 1 < bytes.size && bytes.data[i + 1] != '\n' &&
+                   bytes.data[i + 1] != '\r') {
+            *end++ = '\n';
         }
     }
     while (end > text && end[-1] == '\n') {
