@@ -24,6 +24,18 @@ setting() { # NAME
     sed -n "s/^$1=//p" "$here/cofre.env" | tail -n 1 | tr -d "'\""
 }
 
+# A new, empty cluster must not take the place of one that this host has served.
+refuse_earlier_node() {
+    for data in /var/lib/cofre /var/lib/cofre/data /var/lib/cofre/*.etcd; do
+        [ ! -e "$data/member" ] ||
+            fail "$data belongs to an earlier installation; stop that node, and move its data away"
+    done
+    # In these files, 094B is port 2379, and 0A is a listening socket.
+    if [ -z "$(setting ETCD_LISTEN_CLIENT_URLS)" ] && grep -qs ':094B [0:]* 0A ' /proc/net/tcp /proc/net/tcp6; then
+        fail "another program listens on port 2379; if it is an earlier node, back it up and remove it first"
+    fi
+}
+
 install_files() { # OWNER
     backups=$(setting BACKUP_VOLUME)
     if [ "$backups" != /var/lib/cofre/backups ] && [ ! -d "$backups" ]; then
@@ -32,9 +44,7 @@ install_files() { # OWNER
     if [ -e /etc/cofre/node.key ] && ! cmp -s "$here/id" /etc/cofre/id; then
         fail "/etc/cofre has the key of another host or cluster; to replace it, move /etc/cofre away"
     fi
-    if [ ! -e /etc/cofre/kind ] && [ -e /var/lib/cofre/data/member ]; then
-        fail "/var/lib/cofre/data belongs to an earlier installation; stop that node, and move its data away"
-    fi
+    [ -e /etc/cofre/kind ] || refuse_earlier_node
     if [ -s /etc/cofre/trust.log ] && ! grep -qxF "$(tail -n 1 /etc/cofre/trust.log)" "$here/trust.log"; then
         fail "these files come from an outdated copy of operator/, and would undo a revocation or a CA rotation.
 Use the current copy. If it is lost, delete /etc/cofre/trust.log, and repeat those changes."

@@ -34,7 +34,7 @@ teardown_file() {
     for i in 1 2 3; do
         wait_for 10 umount "$DIR/overlays/$i/root" || true
     done
-    umount "$DIR"/overlays/{slim,uutils}/root 2>/dev/null || true
+    umount "$DIR"/overlays/{slim,uutils,earlier}/root 2>/dev/null || true
     wait_for 10 umount "$DIR/overlays" || true
     remove_cgroups
     hosts_stop
@@ -127,18 +127,48 @@ has_another_process() { # NUMBER PROCESS
     grep -x COFRE_HOSTS=192.0.2.1 "$at/root/etc/default/cofre"
 }
 
+# Makes $at/root a copy of this machine, with a host's files from `cofrectl init` and a Docker that
+# does nothing.
+prepare_compose_host() {
+    mkdir -p "$at"/{changes,work,root}
+    mount -t overlay "$TAG-${at##*/}" "$at/root" -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
+    rm -rf "$at/root"/{etc,var/lib}/cofre
+    mkdir "$at/root/opt/bin"
+    ln -s /bin/true "$at/root/opt/bin/docker"
+    (cd "$at/root/opt" && "$COFRECTL" init 192.0.2.1)
+}
+
+# bats test_tags=safety
+@test "a first installation does not take the place of an earlier node" {
+    local at=$DIR/overlays/earlier data
+    prepare_compose_host
+    install_beside() { # PORT: of another program
+        unshare -nm python3 -c 'import os, socket, subprocess, sys
+listener = socket.create_server(("", int(sys.argv[2])))
+os.chroot(sys.argv[1])
+sys.exit(subprocess.call("mount -t proc none /proc && PATH=/opt/bin:$PATH "
+                         "sh /opt/cofre-cluster/192.0.2.1/manage install compose", shell=True))' "$at/root" "$1"
+    }
+    for data in /var/lib/cofre{,/data,/n1.etcd}; do
+        mkdir -p "$at/root$data/member"
+        run ! install_beside 2378
+        has "$output" "$data belongs to an earlier installation"
+        rmdir "$at/root$data/member"
+    done
+    run ! install_beside 2379
+    has "$output" "another program listens on port 2379"
+    [ ! -e "$at/root/etc/cofre" ]
+    install_beside 2378
+    install_beside 2379
+}
+
 @test "a host for Compose is installed with the Rust coreutils" {
     local at=$DIR/overlays/uutils name
     command -v coreutils >/dev/null || skip "no rust-coreutils here"
-    mkdir -p "$at"/{changes,work,root}
-    mount -t overlay "$TAG-uutils" "$at/root" -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
-    rm -rf "$at/root"/{etc,var/lib}/cofre
-    mkdir "$at/root/opt/bin"
+    prepare_compose_host
     for name in install chown chgrp chmod mkdir mv ln; do
         ln -s "$(command -v coreutils)" "$at/root/opt/bin/$name"
     done
-    ln -s /bin/true "$at/root/opt/bin/docker"
-    (cd "$at/root/opt" && "$COFRECTL" init 192.0.2.1)
     PATH=/opt/bin:$PATH chroot "$at/root" sh /opt/cofre-cluster/192.0.2.1/manage install compose
     is "0:10001 10001:0" "$(stat -c %u:%g "$at/root"/{etc/cofre/node.key,var/lib/cofre} | xargs)"
 }
