@@ -37,9 +37,11 @@ int api_admit(struct api *a, const struct grpc_call *call)
     const struct auth *auth = apply_auth(a->config.apply);
     const struct api_rpc *rpc = api_rpc_of(a, call);
     struct auth_caller caller;
-    if ((a->calls->requires_auth && !auth_is_on(auth)) ||
-        (api_may_miss_auth(a) && api_reveals_keys(rpc, api_rpc_index(call)))) {
+    if (a->calls->requires_auth && !auth_is_on(auth)) {
         return ERR_AGAIN;
+    }
+    if (api_may_miss_auth(a) && api_reveals_keys(rpc, api_rpc_index(call))) {
+        return api_cannot_catch_up(a) ? API_NOT_JOINED : ERR_AGAIN;
     }
     if (!auth_is_on(auth) && rpc->needs == RPC_NEEDS_ENTRY) {
         struct buf why = BUF_INIT(SIZE_MAX);

@@ -130,6 +130,15 @@ static inline bool api_may_miss_auth(const struct api *a)
            !api_is_standby(a);
 }
 
+/* Whether a call that has to wait for api_may_miss_auth() to end would wait in
+ * vain. It then fails with API_NOT_JOINED, so that the client tries another
+ * member. */
+static inline bool api_cannot_catch_up(const struct api *a)
+{
+    return a->has_joined && api_may_miss_auth(a) &&
+           !replica_has_leader(a->config.replica);
+}
+
 /* Whether keys can be read without a read index. */
 static inline bool api_can_read_locally(const struct api *a,
                                         bool is_serializable)

@@ -657,6 +657,9 @@ void api_kv_range_stream(struct grpc_call *call, struct slice message)
         return;
     }
     int err = api_range_stream_check(&range);
+    if (err == 0 && range.serializable && api_cannot_catch_up(stream->api)) {
+        err = API_NOT_JOINED;
+    }
     err = err ? err : api_charge(call, sizeof(struct range_stream));
     if (err) {
         api_fail(call, err);

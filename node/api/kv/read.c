@@ -465,6 +465,10 @@ static struct read_call *api_read_call_new(struct grpc_call *call)
 void api_txn_read(struct grpc_call *call, const Pb__TxnRequest *txn,
                   bool is_serializable)
 {
+    if (is_serializable && api_cannot_catch_up(api_of(call))) {
+        api_fail(call, API_NOT_JOINED);
+        return;
+    }
     struct read_call *r = api_read_call_new(call);
     r->txn = txn;
     r->ranges.is_txn = true;
@@ -492,6 +496,8 @@ void api_kv_range(struct grpc_call *call, struct slice message)
         /* As api_intercept() does for other methods; this error precedes those
          * of the request. */
         err = API_LEARNER;
+    } else if (err == 0 && range.serializable && api_cannot_catch_up(a)) {
+        err = API_NOT_JOINED;
     }
     if (err) {
         api_fail(call, err);

@@ -48,10 +48,12 @@ teardown() {
     node_start 3
     wait_for 30 curl -sf "$(node_url 3)/livez"
     ctl_on 3 endpoint status
-    run ! ctl_on 3 get app/a --consistency s --command-timeout 1s
-    run ! timeout 1 "$COFRECTL" --endpoints "$(node_url 3)" snapshot save copy.db
-    run curl -sN -m 1 "$(node_url 3)/v3/watch" -d '{"create_request":{"key":"YXBwL2E=","start_revision":1}}'
-    is "" "$output"
+    # The error makes a client try another member.
+    is_unavailable() { has "$(curl -sN -m 60 "$(node_url 3)/v3/$1" -d "$2")" 'has not caught up'; }
+    is_unavailable kv/range '{"key":"YXBwL2E=","serializable":true}'
+    is_unavailable kv/txn '{"success":[{"request_range":{"key":"YXBwL2E=","serializable":true}}]}'
+    is_unavailable watch '{"create_request":{"key":"YXBwL2E=","start_revision":1}}'
+    is_unavailable maintenance/snapshot '{}'
     node_start 1
     wait_for 30 refused "user name is empty" ctl_on 3 get app/a --consistency s
 }
