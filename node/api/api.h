@@ -63,8 +63,10 @@ struct api_callbacks {
     /* Whether this member is a standby that cannot keep up with the voters, or
      * cannot reach them. May be NULL. */
     bool (*is_cut_off)(void *ctx);
-    /* Passes a login on such a standby to api_accept_login() on the others. */
-    void (*share_login)(void *ctx, struct slice login);
+    /* Passes a login on such a standby to api_accept_login() on the others.
+     * `done` is called once they have it, or after a short time. */
+    void (*share_login)(void *ctx, struct slice login,
+                        void (*done)(void *done_ctx), void *done_ctx);
     /* The lowest api_entry_memory_max() that another member has reported. With
      * `refresh`, which is 0 at first, it asks for new reports, and returns 0
      * until they have arrived. May be NULL. */

@@ -9,6 +9,7 @@
 
 #include "auth/auth.h"
 #include "base/clock.h"
+#include "base/endian.h"
 #include "base/err.h"
 #include "base/text.h"
 #include "internal.h"
@@ -17,6 +18,7 @@
 enum {
     FIELDS = 5,
     PREFIX_SIZE = 16,
+    INDEX_SIZE = 8,
     SALT_SIZE = 29, /* the start of a bcrypt hash, with its version and cost */
 };
 
@@ -328,12 +330,11 @@ static void api_auth_encode_login(struct slice prefix, struct slice name,
 }
 
 /* The entry of a login changes only the tokens in memory, so a standby can
- * apply it without the log. The index is beyond any log, so that another
- * standby waits briefly for a token that is still on its way. */
-static int api_auth_apply_locally(struct api *a, struct slice prefix,
-                                  struct slice name, struct buf *ret_response)
+ * apply it without the log. */
+static int api_auth_apply_locally(struct api *a, uint64_t index,
+                                  struct slice prefix, struct slice name,
+                                  struct buf *ret_response)
 {
-    const uint64_t index = UINT64_C(1) << 62;
     struct buf entry = BUF_INIT(APPLY_BODY_BYTES_MAX);
     api_auth_encode_login(prefix, name, &entry);
     int err = auth_apply(apply_auth(a->config.apply), ENTRY_AUTHENTICATE,
@@ -343,31 +344,49 @@ static int api_auth_apply_locally(struct api *a, struct slice prefix,
     return err;
 }
 
-/* A shared login is the token's letters, the salt and the user's name. The salt
- * identifies the password that was checked, and reveals nothing about it. */
-static void api_auth_share(struct login *l, struct slice prefix)
+static void api_auth_on_shared(void *ctx)
 {
-    const struct api_callbacks *c = &l->job.base.api->config.callbacks;
+    struct api_call *c = ctx;
+    struct grpc_call *call = c->call;
+    if (grpc_call_alive(call)) {
+        auth_login_applied(c);
+    }
+    grpc_call_unref(call);
+}
+
+/* A shared login is the token's index and letters, the salt and the user's
+ * name. The salt identifies the password that was checked, and reveals nothing
+ * about it. */
+static void api_auth_share(struct login *l, uint64_t index, struct slice prefix)
+{
+    struct api_call *call = &l->job.base;
+    const struct api_callbacks *c = &call->api->config.callbacks;
     struct buf login = BUF_INIT(SIZE_MAX);
+    uint8_t index_bytes[INDEX_SIZE];
+    put_be64(index_bytes, index);
+    buf_append(&login, index_bytes, INDEX_SIZE);
     buf_append_slice(&login, prefix);
     buf_append(&login, l->job.hash, SALT_SIZE);
     buf_append_slice(&login, l->job.name);
-    c->share_login(c->ctx, buf_slice(&login));
+    grpc_call_ref(call->call);
+    c->share_login(c->ctx, buf_slice(&login), api_auth_on_shared, call);
     buf_release(&login);
 }
 
 bool api_accept_login(struct api *a, struct slice login)
 {
-    if (!api_is_standby(a) || login.size <= PREFIX_SIZE + SALT_SIZE) {
+    enum { SALT_AT = INDEX_SIZE + PREFIX_SIZE, NAME_AT = SALT_AT + SALT_SIZE };
+    if (!api_is_standby(a) || login.size <= NAME_AT) {
         return false;
     }
-    struct slice name = slice_from(login, PREFIX_SIZE + SALT_SIZE), hash;
+    struct slice name = slice_from(login, NAME_AT), hash;
     struct buf response = BUF_INIT(APPLY_BODY_BYTES_MAX);
     bool is_accepted =
         auth_get_hash(apply_auth(a->config.apply), name, &hash) == 0 &&
-        slice_starts(hash, slice_of(login.data + PREFIX_SIZE, SALT_SIZE)) &&
-        api_auth_apply_locally(a, slice_of(login.data, PREFIX_SIZE), name,
-                               &response) == 0;
+        slice_starts(hash, slice_of(login.data + SALT_AT, SALT_SIZE)) &&
+        api_auth_apply_locally(a, get_be64(login.data),
+                               slice_of(login.data + INDEX_SIZE, PREFIX_SIZE),
+                               name, &response) == 0;
     buf_release(&response);
     return is_accepted;
 }
@@ -375,16 +394,17 @@ bool api_accept_login(struct api *a, struct slice login)
 static void api_auth_log_in_locally(struct login *l, struct slice prefix)
 {
     struct api_call *c = &l->job.base;
-    int err = api_auth_apply_locally(c->api, prefix, l->job.name, &c->out.body);
+    uint64_t index = replica_status(c->api->config.replica)->applied;
+    int err = api_auth_apply_locally(c->api, index, prefix, l->job.name,
+                                     &c->out.body);
     c->out.revision = mvcc_revision(*c->api->mvcc);
     if (err) {
         api_fail(c->call, err);
-        return;
+    } else if (auth_signer(apply_auth(c->api->config.apply))) {
+        auth_login_applied(c);
+    } else {
+        api_auth_share(l, index, prefix);
     }
-    if (!auth_signer(apply_auth(c->api->config.apply))) {
-        api_auth_share(l, prefix);
-    }
-    auth_login_applied(c);
 }
 
 static void propose_token(struct password_job *s)

@@ -31,7 +31,8 @@ void node_key_lease_answer(struct node *n, struct slice key,
 
 /* logins.c: sends a login to the other standbys, and receives theirs */
 #define NODE_LOGIN_PATH "/cofre/login"
-void node_share_login(void *ctx, struct slice login);
+void node_share_login(void *ctx, struct slice login,
+                      void (*done)(void *done_ctx), void *done_ctx);
 void node_login_answer(struct node *n, struct slice login,
                        struct peer_request *rq);
 

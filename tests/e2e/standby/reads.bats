@@ -117,6 +117,9 @@ reads_while_cut_off() { # [FLAG...]
     wait_for 30 logs_in_with_old
     has "$(read_on 4)" '"value":"MQ=="'
     has "$(read_on 3)" 'invalid auth token'
+    # A token from beyond the log would be held instead of rejected, so that a client with a short
+    # timeout would never log in again.
+    [ "${token##*.}" -le "$(ctl_on 3 --user root:secret endpoint status -w json | jq '.[0].Status.raftIndex')" ]
 }
 
 @test "a standby that is cut off also issues JWTs" {
