@@ -5,6 +5,8 @@
 #   deploy/deps.sh proof    additional dependencies of `make proof`, without those of test
 #   deploy/deps.sh fuzz     additional dependencies of `make fuzz`; likewise crash, weather,
 #                           bench, arm64 and release
+#   deploy/deps.sh hosts    additional dependencies of `make test-hosts`, including a kernel;
+#                           hosts-gvisor and hosts-systemd add what those two hosts need
 #   deploy/deps.sh system   checks the libraries for `make SYSTEM_LIBS=1`, and installs nothing
 #   deploy/deps.sh can-build  exits with 0 if `make` has its packages, or can install them
 #   deploy/deps.sh flags    prints the compiler hardening flags
@@ -49,6 +51,7 @@ CRASH_PACKAGES="libfuse3-dev e2fsprogs xfsprogs btrfs-progs"
 WEATHER_PACKAGES="curl iproute2 jq nftables python3"
 BENCH_PACKAGES="curl jq nghttp2-client python3 strace valgrind"
 ARM64_PACKAGES="qemu-user-static"
+HOSTS_PACKAGES="bats qemu-system-x86 cpio kmod e2fsprogs xfsprogs btrfs-progs"
 PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
@@ -249,6 +252,46 @@ unpack_proxies() {
     rm -rf "$work"
 }
 
+# The kernel of the virtual machines. Installing it would change how this machine boots.
+unpack_kernel() {
+    [ ! -d "$BUILD/hosts/kernel" ] || return 0
+    mkdir -p "$BUILD/hosts"
+    work=$(mktemp -d "$(cd "$BUILD/hosts" && pwd)/kernel.XXXXXX")
+    trap 'rm -rf "$work"' EXIT
+    private_apt "$work" deb 'Acquire::Retries "5";'
+    export APT_CONFIG="$work/apt/apt.conf"
+    package=$(LC_ALL=C apt-cache depends linux-image-cloud-amd64 |
+        sed -n 's/^ *Depends: \(linux-image-.*\)/\1/p')
+    say "unpacking: $package"
+    (cd "$work" && apt-get -q download "$package") >>"$work/apt/log" 2>&1 || {
+        tail -5 "$work/apt/log" >&2
+        die "could not download the kernel of linux-image-cloud-amd64"
+    }
+    dpkg -x "$work"/*.deb "$work/root"
+    # Debian 13 has the modules in /usr.
+    [ -e "$work/root/lib" ] || ln -s usr/lib "$work/root/lib"
+    depmod -b "$work/root" "$(ls "$work/root/lib/modules")"
+    mv -T "$work/root" "$BUILD/hosts/kernel"
+}
+
+# A disk image with a minimal system of this machine's Debian release, and systemd.
+bootstrap_debian() {
+    [ ! -f "$BUILD/hosts/debian.img" ] || return 0
+    mkdir -p "$BUILD/hosts"
+    work=$(mktemp -d "$(cd "$BUILD/hosts" && pwd)/debian.XXXXXX")
+    trap 'rm -rf --one-file-system "$work"' EXIT
+    release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+    say "bootstrapping: Debian $debian with systemd"
+    unshare --mount debootstrap --variant=minbase --include=systemd "$release" "$work/root" \
+        "$(find_mirror "$work")" >"$work/log" 2>&1 || {
+        tail -5 "$work/log" >&2
+        die "could not bootstrap Debian $debian"
+    }
+    rm -f "$work"/root/var/cache/apt/archives/*.deb
+    mkfs.ext4 -q -d "$work/root" "$work/image" 1G >/dev/null
+    mv "$work/image" "$BUILD/hosts/debian.img"
+}
+
 case ${1:-build} in
 flags) hardened_flags ;;
 packages) echo $BUILD_PACKAGES ;;
@@ -314,12 +357,23 @@ arm64)
     # shellcheck disable=SC2086 # words
     install_packages $ARM64_PACKAGES
     ;;
+hosts)
+    # shellcheck disable=SC2086 # words
+    install_packages $HOSTS_PACKAGES
+    unpack_kernel
+    ;;
+hosts-gvisor) install_packages runsc ;;
+hosts-systemd)
+    install_packages debootstrap
+    bootstrap_debian
+    ;;
 release)
     # shellcheck disable=SC2086 # words
     install_packages $RELEASE_PACKAGES
     ;;
 *)
     die "unknown argument '$1': expected no argument, or test, proof, fuzz, crash, weather, bench," \
-        "arm64, release, system, can-build, flags, packages, linked or outdated"
+        "arm64, hosts, hosts-gvisor, hosts-systemd, release, system, can-build, flags, packages," \
+        "linked or outdated"
     ;;
 esac

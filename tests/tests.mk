@@ -1,7 +1,7 @@
 # The programs and targets of the tests; tests/README.md describes them. The Makefile includes this file, and has the flavours and the rules to compile and link.
 
 .PHONY: test test-unit test-sim test-e2e test-all $(ALL_FEATURES:%=test-%) gate proof test-programs gate-programs proof-programs regressions e2e-programs lint layers parts affected-tests unit sim life sim-bugs sim-coverage sim-witness member-model model fuzz fuzz-seeds parsers e2e storm systems arm64-programs diff conformance tls chains tsan crash flips \
-  weather migration greedy test-parity lock-cost soak bench instructions system-calls test-k8s api-servers $(addprefix packages-,test fuzz crash weather bench)
+  weather migration greedy test-parity lock-cost soak bench instructions system-calls test-k8s test-hosts api-servers $(addprefix packages-,test fuzz crash weather bench)
 
 # Additional packages of single suites, so that each target works alone on a new machine. If they cannot be installed, targets that need them to compile
 # fail, and the others report the tests that they skip.
@@ -226,7 +226,7 @@ test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(
 gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(MEMBER_RULES) $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(TLS_CHAINS) $(BUILD)/bench/load
 proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
-  $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy
+  $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy $(BUILD)/hosts/client
 # Programs that make a disk slow and a network distant.
 $(FAULT_PROGRAMS): $(BUILD)/faults/%: $(BUILD)/rel/tests/faults/%.o $(BUILD)/rel/libbase.a
 	$(call link,rel,-lpthread)
@@ -251,6 +251,11 @@ api-servers: all $(BUILD)/bench/load
 	    for file in tests/apiservers/*.bats; do tests/e2e.sh $$file || status=1; done; exit $$status
 test-k8s: all
 	@BUILD=$(BUILD) tests/k8s.sh
+# Runs a node in virtual machines and under gVisor. make test-hosts ON="ext4 systemd" selects hosts, and ROWS=text the tests with this text.
+$(BUILD)/hosts/client: $(BUILD)/rel/tests/hosts/guest/client.o
+	$(call link,rel,-static -s)
+test-hosts: all $(BUILD)/hosts/client
+	@BUILD=$(BUILD) tests/hosts/run.sh $(ON)
 # Restarts servers under programs with the client library. make storm RESTARTS=n
 storm: all libraries
 	@BUILD=$(BUILD) RESTARTS=$(or $(RESTARTS),1000) tests/e2e.sh tests/e2e/library/storm.bats
