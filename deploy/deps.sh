@@ -53,7 +53,7 @@ BENCH_PACKAGES="curl jq nghttp2-client python3 strace valgrind"
 ARM64_PACKAGES="qemu-user-static"
 HOSTS_PACKAGES="bats qemu-system-x86 cpio kmod e2fsprogs xfsprogs btrfs-progs"
 PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
-    $ARM64_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
+    $ARM64_PACKAGES $HOSTS_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
     python3-venv rust-coreutils"
 # Reverse proxies that the tests put in front of a node. Installing their packages would start

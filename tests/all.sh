@@ -177,8 +177,9 @@ run_gate() {
 
 # ---- the long suites
 
-LONG_SUITES=(crash weather more-seeds sim-bugs model fuzz conformance-variants conformance-etcd
-    diff tsan instructions system-calls go greedy greedy-cluster greedy-unlimited parity arm64)
+LONG_SUITES=(crash weather hosts hosts-other more-seeds sim-bugs model fuzz conformance-variants
+    conformance-etcd diff tsan instructions system-calls go greedy greedy-cluster greedy-unlimited
+    parity arm64)
 # The long suites that test data safety, and therefore must not skip anything.
 STRICT_SUITES=' crash weather more-seeds model '
 
@@ -215,7 +216,7 @@ run_long() { # ci|proof
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ $1 == ci ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane e2e-long
-    lane crash more-seeds sim-bugs model fuzz arm64
+    lane crash more-seeds sim-bugs model fuzz hosts hosts-other arm64
     lane weather conformance-variants conformance-etcd diff tsan instructions system-calls go \
         greedy greedy-cluster greedy-unlimited parity
     wait

@@ -9,7 +9,7 @@ host=$1 to=$2 root=$2/root
 # Copies kernel modules and those that they need, numbered in the order in which they are loaded.
 add_modules() { # NAME...
     local kernel=$BUILD/hosts/kernel file number=10
-    PATH=$PATH:/usr/sbin:/sbin modprobe --all --show-depends --config /dev/null --dirname "$kernel" \
+    modprobe --all --show-depends --config /dev/null --dirname "$kernel" \
         --set-version "$(ls "$kernel/lib/modules")" "$@" |
         awk '$1 == "insmod" && !seen[$2]++ { print $2 }' |
         while read -r file; do cp "$file" "$root/modules/$((number++))-${file##*/}"; done

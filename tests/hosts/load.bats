@@ -5,7 +5,7 @@ load machine
 
 @test "a node lists 16 MB, and sends them to a watcher when they are deleted" {
     start_node
-    guest client write 0 12 1000000
+    write_keys 0 12 1000000
     prints '200 16' client list
     guest 'cofrectl watch --prefix test/ --prev-kv --rev 14 >/run/events 2>&1 &'
     prints 12 cofrectl del --prefix test/ --command-timeout 5m

@@ -23,8 +23,8 @@ setup() {
 teardown() {
     if [ -z "${BATS_TEST_COMPLETED:-}" ]; then
         {
-            tail -n 15 "$DIR/console"
-            COMMAND_TIMEOUT_S=20 guest 'tail -n 12 /run/node.log || journalctl -n 25 -u cofre'
+            tail -n 8 "$DIR/console"
+            COMMAND_TIMEOUT_S=20 guest 'tail -n 12 /run/node.log || journalctl -n 12 -u cofre'
         } 2>&1 | cut -c1-400
     fi
     power_off
@@ -94,7 +94,7 @@ prints() { # TEXT COMMAND...
 
 # Waits until the node serves or has exited.
 node_settles() {
-    wait_for 60 guest 'client health || [ "$(node_state)" != running ]'
+    wait_for 60 guest 'client health || node_has_exited'
 }
 
 start_node() {
@@ -110,8 +110,12 @@ stop_node() { # SIGNAL STATUS
 
 # Writes in the background, and returns when the node has acknowledged some of the keys.
 start_writer() { # BYTES
-    guest writer_start "$1"
+    guest "write_until_failure 0 $1 &"
     wait_for 60 guest '[ "$(acknowledged)" -ge 50 ]'
+}
+
+write_keys() { # FIRST COUNT BYTES
+    guest client write "$@" '>/dev/null'
 }
 
 open_watches() { # COUNT

@@ -15,14 +15,14 @@ load machine
     after_kib=$(guest node_heap_kib)
     echo "from $before_kib to $after_kib KiB"
     ((after_kib < before_kib + 8192))
-    guest client write 0 1 10
+    write_keys 0 1 10
 }
 
 @test "200 stalled watchers do not get a node with 128 MiB killed" {
     guest limit_memory 128
     start_node
     open_watches 200
-    guest client write 0 100 100000
+    write_keys 0 100 100000
     guest client check 0 100 100000
     prints running node_state
 }
@@ -31,7 +31,7 @@ load machine
 @test "a node follows its memory limit when it is cut, and when it is raised" {
     guest limit_memory 700
     start_node
-    guest client write 0 240 100000
+    write_keys 0 240 100000
     guest limit_memory 64
     wait_for 30 guest "grep 'the memory limit has changed' /run/node.log"
     prints '429 0' client list

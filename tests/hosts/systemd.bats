@@ -30,21 +30,22 @@ has_restarted() { # OLD_PID
 @test "after a full disk, the service recovers by itself when there is space" {
     start_service cofre
     pid=$(main_pid)
-    guest client write 0 20 200000
+    write_keys 0 20 200000
     guest disk_fill
-    run -1 guest 'echo 0 >/run/acknowledged; client write 20 2000 200000 >>/run/acknowledged'
+    guest write_until_failure 20 200000
     count=$((20 + $(guest acknowledged)))
-    wait_for 60 guest "journalctl -u cofre | grep 'No space left'"
+    wait_for 60 guest "journalctl -u cofre | grep -i 'no space left'"
     guest disk_free
     wait_for 60 has_restarted "$pid"
-    guest client check 0 "$count" 200000
-    guest client write "$count" 5 200000
+    # A process that started while the disk was full may exit once more.
+    wait_for 60 write_keys "$count" 5 200000
+    guest client check 0 $((count + 5)) 200000
 }
 
 # dpkg fails if it has a question, because its input is empty.
 @test "an upgrade and a reinstallation ask nothing, and keep the settings and the keys" {
     start_service earlier
-    guest client write 0 20 3000
+    write_keys 0 20 3000
     guest 'echo ETCD_MAX_TXN_OPS=200 >>/etc/default/cofre'
     for _ in upgrade reinstallation; do
         pid=$(main_pid)

@@ -92,6 +92,8 @@ suite_sim-bugs() { make -s sim-bugs; }
 suite_model() { make -s model; }
 suite_fuzz() { make -s fuzz; }
 suite_crash() { make -s crash FAULTS=200; }
+suite_hosts() { make -s test-hosts ON=ext4; }
+suite_hosts-other() { make -s test-hosts ON='xfs btrfs systemd gvisor'; }
 suite_instructions() { make -s instructions; }
 suite_system-calls() { make -s system-calls; }
 # The Go programs: their format, go vet, and that they compile.

@@ -21,16 +21,15 @@ node_signal() { kill "-$1" "$(cat /run/node.pid)"; }
 node_state() { # prints "running", or the exit status
     cat /run/node.status 2>/dev/null || echo running
 }
+node_has_exited() { [ -e /run/node.status ]; }
 node_heap_kib() { awk '$1 == "RssAnon:" { print $2 }' "/proc/$(cat /run/node.pid)/status"; }
 
 limit_memory() { echo "${1}M" >"$GROUP/memory.max"; } # MIB
 
-# Writes keys from number 0 on until the node is gone.
-writer_start() { # BYTES
-    echo 0 >/run/acknowledged
-    client write 0 100000 "$1" >>/run/acknowledged 2>/dev/null &
+write_until_failure() { # FIRST BYTES
+    ! client write "$1" 100000 "$2" >/run/acknowledged
 }
-acknowledged() { tail -n 1 /run/acknowledged; }
+acknowledged() { awk 'END { print NR }' /run/acknowledged; }
 
 watchers_start() { # COUNT
     client watch "$1" >/run/watchers 2>&1 &

@@ -1,8 +1,8 @@
 /* The client of the host tests. It uses the HTTP API of a node on loopback,
  * because starting cofrectl for each key is too slow on an emulated processor.
  *
- *   client write FIRST COUNT BYTES  writes numbered keys; after each, prints
- *                                   how many have been acknowledged
+ *   client write FIRST COUNT BYTES  writes numbered keys, and prints a dot on a
+ *                                   line for each acknowledgment
  *   client check FIRST COUNT BYTES  fails unless these keys have the values
  *                                   that `write` sends
  *   client health                   fails unless the node is healthy
@@ -96,7 +96,7 @@ static void guest_visit_keys(bool writes, int first, int count, size_t size)
         guest_make_value(first + i, size);
         if (writes) {
             guest_call("PUT", path, size);
-            dprintf(STDOUT_FILENO, "%d\n", i + 1);
+            dprintf(STDOUT_FILENO, ".\n");
         } else if (guest_call("GET", path, 0) != size ||
                    memcmp(received, value, size) != 0) {
             errx(1, "%s has another value", path);

@@ -16,6 +16,7 @@ if [ -b /dev/vdb ]; then
     mkdir -p /debian/var/lib/cofre
     mount /dev/vda /debian/var/lib/cofre
     cp -R /opt /debian
+    cp /etc/hosts /debian/etc
     cp /opt/agent.service /debian/etc/systemd/system
     exec switch_root /debian /lib/systemd/systemd --unit=agent.service
 fi
