@@ -287,7 +287,7 @@ bootstrap_debian() {
         tail -5 "$work/log" >&2
         die "could not bootstrap Debian $debian"
     }
-    rm -f "$work"/root/var/cache/apt/archives/*.deb
+    rm -f "$work/root/var/cache/apt/archives"/*.deb
     mkfs.ext4 -q -d "$work/root" "$work/image" 1G >/dev/null
     mv "$work/image" "$BUILD/hosts/debian.img"
 }

@@ -208,7 +208,7 @@ lint_shell() {
 }
 
 lint_checks() {
-    grep -E '\.(bats|bash)$' "$work/files" | grep -E '^tests/(e2e|k8s)/' |
+    grep -E '\.(bats|bash)$' "$work/files" | grep -E '^tests/(e2e|hosts|k8s)/' |
         xargs python3 tests/lint_checks.py
 }
 
