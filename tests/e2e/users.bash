@@ -25,6 +25,5 @@ refused() { # TEXT COMMAND...
     local text=$1
     shift
     run "$@"
-    [ "$status" -ne 0 ]
-    has "$output" "$text"
+    [ "$status" -ne 0 ] && has "$output" "$text"
 }

@@ -100,16 +100,14 @@ nothing_is_lost() { # FLAG...
 # the disk, as they are when only a write of the file system's metadata has failed.
 hold_unwritten_pages() {
     local store=$DIR/disk/data/member/store.mdb
-    cluster_start --wal-dir "$DIR/log"
-    disk_full_after 40
-    put_until_it_ends 0
+    cluster_start --wal-dir "$DIR/log" && disk_full_after 40 && put_until_it_ends 0 || return 1
     echo 0 >"/sys/block/$device/mem_limit"
     rm -f "$DIR/reader.log"
     background reader python3 -uc 'import mmap, os, sys, time
 pages = mmap.mmap(os.open(sys.argv[1], os.O_RDONLY), 0, prot=mmap.PROT_READ)
 print("mapped", len(pages[:]))
 time.sleep(300)' "$store" 8>&-
-    wait_for 30 grep -q mapped "$DIR/reader.log"
+    wait_for 30 grep -q mapped "$DIR/reader.log" || return 1
     dd if="$store" iflag=direct bs=1M status=none | cmp -s - "$store" || return 0
     node_kill reader
     return 1
