@@ -51,12 +51,12 @@ $(BUILD)/san/tests/unit/raft/libcluster.a: $(BUILD)/san/tests/unit/raft/cluster.
 	@rm -f $@ && $(AR) rcs $@ $^
 $(UNIT_BIN_raft): $(BUILD)/san/tests/unit/raft/libcluster.a
 $(BUILD)/san/tests/unit/raft/test_scenario.o: CPPFLAGS += -DSCENARIO_DIR='"$(CURDIR)/tests/unit/raft/scenarios"'
-$(BUILD)/san/tests/unit/base/test_heap: private WRAPPED := malloc mallopt malloc_trim machine_memory_bytes
+$(BUILD)/san/tests/unit/base/test_heap: private WRAPPED := malloc mallopt malloc_trim machine_memory_bytes machine_open_charges machine_read_charges
 $(BUILD)/san/tests/unit/base/test_machine: private WRAPPED := fopen
 $(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := clock_gettime
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
 $(BUILD)/san/tests/unit/webhooks/test_read_index: private WRAPPED := api_use_reserved_keys config_text hooks_new replica_read replica_status httpclient_send
-$(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose replica_has_leader node_get
+$(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose replica_has_leader node_get api_set_caught_up
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/server/test_store_room: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/server/test_copies: private WRAPPED := loop_offload

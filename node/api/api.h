@@ -63,6 +63,9 @@ struct api_callbacks {
     /* Whether this member is a standby that cannot keep up with the voters, or
      * cannot reach them. May be NULL. */
     bool (*is_cut_off)(void *ctx);
+    /* Whether this member has no leader, and has found a peer whose data has
+     * diverged from its own. May be NULL. */
+    bool (*is_separate)(void *ctx);
     /* Passes a login on such a standby to api_accept_login() on the others.
      * `done` is called once they have it, or after a short time. */
     void (*share_login)(void *ctx, struct slice login,

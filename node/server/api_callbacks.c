@@ -11,6 +11,7 @@
 #include "server/membership/membership.h"
 #include "server/membership/versions.h"
 #include "server/metrics/metrics.h"
+#include "server/neighbours/neighbours.h"
 #include "server/peers/forward.h"
 #include "server/store/store.h"
 #include "server/survey/survey.h"
@@ -111,6 +112,13 @@ static int api_callbacks_start_io_threads(struct node *n)
     return err;
 }
 
+static bool api_callbacks_is_separate(void *ctx)
+{
+    struct node *n = ctx;
+    return !replica_has_leader(n->replica) &&
+           (node_history_trouble(n) || node_neighbours_trouble(n));
+}
+
 static uint64_t api_callbacks_write_work_max(const struct config *c,
                                              uint64_t memory_bytes)
 {
@@ -186,6 +194,7 @@ int node_services_start(struct node *n)
                       .check_standbys = node_survey_check_standbys,
                       .is_cut_off = node_standby_is_cut_off,
                       .share_login = node_share_login,
+                      .is_separate = api_callbacks_is_separate,
                       .peer_entry_memory = node_survey_entry_memory,
                       .check_quota = node_survey_check_quota,
                       .busy_part = api_callbacks_busy_part,

@@ -123,11 +123,13 @@ static inline uint64_t api_clock_ms(const struct api *a)
 bool api_is_standby(const struct api *a);
 
 /* Whether authentication may have been enabled while this member was down. A
- * standby has to serve reads even if it never reaches the voters again. */
+ * standby, and a member of a separate cluster, may never catch up, and the
+ * operator needs their data. */
 static inline bool api_may_miss_auth(const struct api *a)
 {
+    const struct api_callbacks *c = &a->config.callbacks;
     return !a->has_caught_up && !auth_is_on(apply_auth(a->config.apply)) &&
-           !api_is_standby(a);
+           !api_is_standby(a) && !(c->is_separate && c->is_separate(c->ctx));
 }
 
 /* Whether a call that has to wait for api_may_miss_auth() to end would wait in

@@ -33,7 +33,7 @@ static void tls_revocation_check(void *ctx)
 void tls_revocation_watch(struct conn *c)
 {
     struct loop *l = c->loop;
-    c->is_revocable = conn_is_tls(c) && tls_session_is_revocable(c->ops_ctx);
+    c->is_revocable = c->ops_ctx && tls_session_is_revocable(c->ops_ctx);
     if (c->is_revocable && l->revocations == NULL) {
         l->revocations = timer_new(l, tls_revocation_check, l);
         timer_start(l->revocations, TLS_POLL_MS, TLS_POLL_MS);

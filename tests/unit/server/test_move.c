@@ -28,6 +28,11 @@ bool __wrap_replica_has_leader(const struct replica *r)
     return true;
 }
 
+void __wrap_api_set_caught_up(struct api *a);
+void __wrap_api_set_caught_up(struct api *a)
+{
+}
+
 /* The request to the listed peer URL stays unanswered. */
 bool __wrap_node_get(struct node *n, const char *peer_url, const char *path,
                      uint64_t timeout_ms, peer_fetch_done *done, void *ctx);
