@@ -24,16 +24,22 @@ setting() { # NAME
     sed -n "s/^$1=//p" "$here/cofre.env" | tail -n 1 | tr -d "'\""
 }
 
-# A new, empty cluster must not take the place of one that this host has served.
-refuse_earlier_node() {
-    for data in /var/lib/cofre /var/lib/cofre/data /var/lib/cofre/*.etcd; do
+refuse_data() { # DIRECTORY...
+    for data; do
         [ ! -e "$data/member" ] ||
             fail "$data belongs to an earlier installation; stop that node, and move its data away"
     done
+}
+
+# A new, empty cluster must not take the place of one that this host has served.
+refuse_earlier_node() {
+    refuse_data /var/lib/cofre /var/lib/cofre/data /var/lib/cofre/*.etcd
+    # With other URLs, the node is meant to run beside another server.
+    [ -z "$(setting ETCD_LISTEN_CLIENT_URLS)" ] || return 0
+    refuse_data /var/lib/etcd /var/lib/etcd/* /srv/cofre/*.etcd
     # In these files, 094B is port 2379, and 0A is a listening socket.
-    if [ -z "$(setting ETCD_LISTEN_CLIENT_URLS)" ] && grep -qs ':094B [0:]* 0A ' /proc/net/tcp /proc/net/tcp6; then
+    ! grep -qs ':094B [0:]* 0A ' /proc/net/tcp /proc/net/tcp6 ||
         fail "another program listens on port 2379; if it is an earlier node, back it up and remove it first"
-    fi
 }
 
 install_files() { # OWNER

@@ -132,7 +132,7 @@ has_another_process() { # NUMBER PROCESS
 prepare_compose_host() {
     mkdir -p "$at"/{changes,work,root}
     mount -t overlay "$TAG-${at##*/}" "$at/root" -o "lowerdir=/,upperdir=$at/changes,workdir=$at/work"
-    rm -rf "$at/root"/{etc,var/lib}/cofre
+    rm -rf "$at/root"/{etc,var/lib}/cofre "$at/root/var/lib/etcd"
     mkdir "$at/root/opt/bin"
     ln -s /bin/true "$at/root/opt/bin/docker"
     (cd "$at/root/opt" && "$COFRECTL" init 192.0.2.1)
@@ -149,7 +149,7 @@ os.chroot(sys.argv[1])
 sys.exit(subprocess.call("mount -t proc none /proc && PATH=/opt/bin:$PATH "
                          "sh /opt/cofre-cluster/192.0.2.1/manage install compose", shell=True))' "$at/root" "$1"
     }
-    for data in /var/lib/cofre{,/data,/n1.etcd}; do
+    for data in /var/lib/cofre{,/data,/n1.etcd} /var/lib/etcd{,/default}; do
         mkdir -p "$at/root$data/member"
         run ! install_beside 2378
         has "$output" "$data belongs to an earlier installation"
