@@ -57,6 +57,7 @@ $(BUILD)/san/tests/unit/backup/test_model: private WRAPPED := clock_gettime
 $(BUILD)/san/tests/unit/kvdb/test_ahead: private WRAPPED := machine_page_bytes madvise
 $(BUILD)/san/tests/unit/webhooks/test_read_index: private WRAPPED := api_use_reserved_keys config_text hooks_new replica_read replica_status httpclient_send
 $(BUILD)/san/tests/unit/server/test_move: private WRAPPED := replica_propose replica_has_leader node_get api_set_caught_up
+$(BUILD)/san/tests/unit/server/test_initial_auth: private WRAPPED := replica_read replica_has_leader apply_auth auth_is_on api_require_auth authfile_list
 $(BUILD)/san/tests/unit/server/test_look_ahead: private WRAPPED := getrusage
 $(BUILD)/san/tests/unit/server/test_store_room: private WRAPPED := loop_now_ms
 $(BUILD)/san/tests/unit/server/test_copies: private WRAPPED := loop_offload

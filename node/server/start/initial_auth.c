@@ -25,6 +25,7 @@ struct node_initial_auth {
     struct replica_proposal proposal;
     bool is_waiting; /* for one of those two */
     bool is_waived;  /* An operator has disabled authentication again. */
+    bool was_on;     /* at any tick, even while it waited */
     bool has_warned;
     uint64_t refresh; /* of the reports; 0: not requested */
     bool was_applied; /* according to this member or another */
@@ -136,7 +137,7 @@ static void initial_auth_on_applied(struct replica_proposal *p, int err)
     struct node_initial_auth *s =
         container_of(p, struct node_initial_auth, proposal);
     s->is_waiting = false;
-    if (err == 0 && s->step && !auth_is_on(node_auth(s->node))) {
+    if (err == 0 && s->step && !s->was_on && !auth_is_on(node_auth(s->node))) {
         s->step = s->step->next;
         initial_auth_propose(s);
     }
@@ -198,7 +199,7 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
         container_of(rd, struct node_initial_auth, read);
     struct buf why = BUF_INIT(SIZE_MAX);
     s->is_waiting = false;
-    if (err || auth_is_on(node_auth(s->node))) {
+    if (err || s->was_on || auth_is_on(node_auth(s->node))) {
         return;
     }
     if (s->was_applied) {
@@ -270,14 +271,21 @@ static bool initial_auth_find_markers(struct node_initial_auth *s)
 void node_initial_auth_step(struct node *n)
 {
     struct node_initial_auth *s = n->initial_auth;
-    if (s == NULL || s->is_waiting) {
+    if (s == NULL) {
         return;
     }
     api_require_auth(n->api, true);
     if (n->repair.lacks_store) {
         return;
     }
-    if (s->is_waived || auth_is_on(node_auth(n))) {
+    /* A lost proposal takes seconds to time out, in which an operator may
+     * change a password and disable authentication again. */
+    s->was_on |= auth_is_on(node_auth(n));
+    if (s->is_waiting) {
+        return;
+    }
+    if (s->is_waived || s->was_on) {
+        s->is_waived = !auth_is_on(node_auth(n));
         initial_auth_finish(s);
     } else if (!n->stopping && n->has_joined &&
                replica_has_leader(n->replica) && initial_auth_find_markers(s)) {
