@@ -126,13 +126,16 @@ size_t machine_page_bytes(void)
 
 static uint64_t machine_memory_without_groups(void)
 {
-    uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * machine_page_bytes();
+    static atomic_uint_least64_t data_bytes; /* 0: not read yet */
     struct rlimit data;
     /* `ulimit -d` counts address space. One live block keeps the heap at its
      * largest size, and large blocks are mapped in addition to that. */
-    return getrlimit(RLIMIT_DATA, &data) == 0
-               ? min_u64(bytes, data.rlim_cur / 2)
-               : bytes;
+    if (data_bytes == 0) {
+        data_bytes =
+            getrlimit(RLIMIT_DATA, &data) == 0 ? data.rlim_cur / 2 : UINT64_MAX;
+    }
+    return min_u64((uint64_t)sysconf(_SC_PHYS_PAGES) * machine_page_bytes(),
+                   data_bytes);
 }
 
 uint64_t machine_memory_bytes(void)

@@ -8,7 +8,8 @@
 #include <sys/types.h>
 
 /* Bytes of memory: the least of the machine's, of the limits of all control
- * groups, and of half of `ulimit -d`. Each call reads them again. */
+ * groups, and of half of `ulimit -d`. Each call reads all but the last again.
+ */
 uint64_t machine_memory_bytes(void);
 
 /* Bytes that count toward a control group's limit and cannot be dropped. */
