@@ -66,7 +66,7 @@ struct api_callbacks {
     /* Whether this member has no leader, and has found a peer whose data has
      * diverged from its own. May be NULL. */
     bool (*is_separate)(void *ctx);
-    /* Passes a login on such a standby to api_accept_login() on the others.
+    /* Passes a cut-off standby's login to api_accept_login() on the others.
      * `done` is called once they have it, or after a short time. */
     void (*share_login)(void *ctx, struct slice login,
                         void (*done)(void *done_ctx), void *done_ctx);
@@ -154,8 +154,8 @@ void api_store_replaced(struct api *a);
 void api_set_joined(struct api *a);
 /* This member has applied all that was committed before it started. */
 void api_set_caught_up(struct api *a);
-/* Makes a login of the callback share_login() valid on this standby. False: it
- * is none, or the user has another password here. */
+/* Makes a login from the callback share_login() valid here. False: this member
+ * is not a standby, or knows a different password for the user. */
 bool api_accept_login(struct api *a, struct slice login);
 /* A kind of call that was served only because the cluster version is inherited,
  * and its caller. Long names are truncated. */
