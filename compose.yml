@@ -142,6 +142,7 @@ services:
       <<: *access
       ETCDCTL_ENDPOINTS: cofre1:2379,cofre2:2379,cofre3:2379
       BACKUP_ENCRYPT_TO_FILE: ${BACKUP_ENCRYPT_TO_FILE:-}
+      BACKUP_LOCK: ${BACKUP_LOCK:-false}
       # Holds backups until they are encrypted or uploaded, and the data of the node that verifies
       # them. This is the image's volume, so no plaintext is written next to encrypted backups.
       TMPDIR: /var/lib/cofre

@@ -221,7 +221,9 @@ int change_writer_store(struct change_writer *p, time_t until,
         p->removes_from = p->until + REFUSAL_S;
         change_writer_reset_joined(p, p->until);
     }
-    if (is_empty && !p->is_new && until - p->until < EMPTY_INTERVAL_S) {
+    /* The first file shows whether this process may write to the repository. */
+    if (is_empty && !p->is_new &&
+        until - p->until < (p->has_stored ? EMPTY_INTERVAL_S : 1)) {
         return 0;
     }
     struct buf packed = BUF_INIT(PACKED_MAX);
@@ -239,6 +241,7 @@ int change_writer_store(struct change_writer *p, time_t until,
         p->last = file.last;
         p->until = file.until;
         p->is_new = false;
+        p->has_stored = true;
         if (!is_empty) {
             change_writer_add_small(p, &file, &packed);
         }

@@ -51,6 +51,7 @@ struct change_writer {
     time_t removes_from; /* the repository has rejected the removal of a change
                             file; change files are joined and removed again from
                             this time on */
+    bool has_stored;     /* any file, of any chain */
     bool is_new;         /* a change file is due even without a change */
 };
 

@@ -110,6 +110,9 @@ static void follow_thread_report_progress(struct follow_thread *t)
     t->is_failure_reported = false;
     t->is_chain_reported = true;
     backup_metrics_follow(f->writer.until);
+    if (f->writer.has_stored) {
+        backup_health_confirm();
+    }
 }
 
 static void *follow_thread_run(void *ctx)
@@ -123,6 +126,7 @@ static void *follow_thread_run(void *ctx)
         int err = follow_step(&t->follow, &why);
         backup_health_set(BACKUP_PART_CHANGES, err == 0);
         if (err) {
+            backup_health_fail(BACKUP_PART_CHANGES, buf_text(&why));
             /* The first retry is immediate, since another member may work. */
             if (t->is_failure_reported) {
                 nanosleep(&pause, NULL);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <microhttpd.h>
 #include <pthread.h>
+#include <stdio.h>
 
 #include "base/buf.h"
 #include "base/clock.h"
@@ -10,6 +11,11 @@
 
 /* A store that hangs causes an error only after minutes of retries. */
 enum { STEP_MS_MAX = 30 * 1000 };
+/* An election or a restart of the node interrupts the changes for less. */
+enum { INTERRUPTION_MS_MAX = 10 * 1000 };
+
+static const char hang_text[] =
+    "the backup storage or the cluster is not responding";
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct backup_metrics current;
@@ -18,11 +24,87 @@ static time_t followed_until; /* 0: without --follow */
 static bool fails[BACKUP_PARTS];
 static uint64_t step_began_ms; /* 0: no changes are being stored */
 
+static struct metrics_failure {
+    uint64_t since_ms; /* 0: there is none */
+    char error[sizeof((struct backup_news *)NULL)->error];
+} failures[BACKUP_PARTS];
+static struct backup_news progress; /* without the error */
+static bool waits;
+
+static bool metrics_hangs(void)
+{
+    return step_began_ms && clock_rough_ms() - step_began_ms > STEP_MS_MAX;
+}
+
 void backup_health_set(enum backup_part part, bool works)
 {
     pthread_mutex_lock(&lock);
     fails[part] = !works;
+    failures[part].since_ms = works ? 0 : failures[part].since_ms;
     step_began_ms = part == BACKUP_PART_CHANGES ? 0 : step_began_ms;
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_fail(enum backup_part part, const char *error)
+{
+    struct metrics_failure *f = &failures[part];
+    backup_health_set(part, false);
+    pthread_mutex_lock(&lock);
+    f->since_ms = f->since_ms ? f->since_ms : clock_rough_ms();
+    snprintf(f->error, sizeof f->error, "%s", error);
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_set_waiting(bool is_waiting)
+{
+    pthread_mutex_lock(&lock);
+    waits = is_waiting;
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_begin_saving(void)
+{
+    pthread_mutex_lock(&lock);
+    progress.is_saving = true;
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_end_saving(int64_t revision)
+{
+    pthread_mutex_lock(&lock);
+    progress.is_saving = false;
+    if (revision) {
+        progress.stored_count++;
+        progress.stored_revision = revision;
+        progress.works = true;
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_confirm(void)
+{
+    pthread_mutex_lock(&lock);
+    progress.works = true;
+    pthread_mutex_unlock(&lock);
+}
+
+void backup_health_read(struct backup_news *ret)
+{
+    pthread_mutex_lock(&lock);
+    *ret = progress;
+    const char *error = metrics_hangs() ? hang_text : "";
+    for (int part = 0; part < BACKUP_PARTS; part++) {
+        const struct metrics_failure *f = &failures[part];
+        uint64_t ms = clock_rough_ms() - f->since_ms;
+        ret->works &= f->since_ms == 0;
+        if (f->since_ms && ret->failing_ms == 0 &&
+            (part == BACKUP_PART_FULL || ms > INTERRUPTION_MS_MAX)) {
+            error = f->error;
+            ret->failing_ms = ms;
+        }
+    }
+    ret->works &= *error == '\0';
+    snprintf(ret->error, sizeof ret->error, "%s", error);
     pthread_mutex_unlock(&lock);
 }
 
@@ -95,16 +177,15 @@ static enum MHD_Result metrics_answer(void *ctx, struct MHD_Connection *c,
         metrics_write_all(&out);
     } else if (strcmp(path, "/health") == 0) {
         pthread_mutex_lock(&lock);
-        bool hangs =
-            step_began_ms && clock_rough_ms() - step_began_ms > STEP_MS_MAX;
-        bool works =
-            !fails[BACKUP_PART_FULL] && !fails[BACKUP_PART_CHANGES] && !hangs;
+        bool hangs = metrics_hangs();
+        bool works = waits || (!fails[BACKUP_PART_FULL] &&
+                               !fails[BACKUP_PART_CHANGES] && !hangs);
         pthread_mutex_unlock(&lock);
-        buf_append_str(
-            &out,
-            works   ? "ok\n"
-            : hangs ? "the backup storage or the cluster is not responding\n"
-                    : "backups are failing; see the job's log for the cause\n");
+        buf_printf(
+            &out, "%s\n",
+            works   ? "ok"
+            : hangs ? hang_text
+                    : "backups are failing; see the job's log for the cause");
         status = works ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     } else {
         buf_append_str(&out, "metrics are at /metrics\n");

@@ -1,5 +1,5 @@
-/* The state of a running backup job over HTTP: /metrics for Prometheus, and
- * /health, which fails while a part of the job does. */
+/* The state of a running backup job, for reporter.h and over HTTP: /metrics for
+ * Prometheus, and /health, which fails while a part of the job does. */
 #ifndef CLIENT_BACKUP_METRICS_H
 #define CLIENT_BACKUP_METRICS_H
 
@@ -26,5 +26,27 @@ void backup_health_set(enum backup_part part, bool works);
 /* Marks the start of an attempt to store changes. The job is unhealthy if the
  * attempt has not set BACKUP_PART_CHANGES after 30 seconds. Thread-safe. */
 void backup_health_begin_step(void);
+
+/* Marks a part as failing, like backup_health_set(), and keeps the reason. */
+void backup_health_fail(enum backup_part part, const char *error);
+/* A job that waits for its lock is healthy while it reaches the cluster. */
+void backup_health_set_waiting(bool is_waiting);
+/* Marks the start of a full backup; backup_health_end_saving() gets its
+ * revision, or 0 after a failure. */
+void backup_health_begin_saving(void);
+void backup_health_end_saving(int64_t revision);
+/* Notes evidence other than a full backup that the destination works. */
+void backup_health_confirm(void);
+
+/* What the job has to tell the cluster. */
+struct backup_news {
+    uint64_t stored_count;   /* of full backups by this process */
+    int64_t stored_revision; /* of the last one */
+    bool is_saving;
+    bool works;
+    char error[512];     /* "": none, or it may pass */
+    uint64_t failing_ms; /* since the first of a series of errors */
+};
+void backup_health_read(struct backup_news *ret);
 
 #endif

@@ -121,6 +121,11 @@ void repository_set_keys(struct repository *d,
     d->identities = identities;
 }
 
+void repository_expect_others(struct repository *d)
+{
+    d->is_shared = true;
+}
+
 bool repository_encrypts(const struct repository *d)
 {
     return d->recipients != NULL;
@@ -370,6 +375,47 @@ static void repository_date_earlier(struct repository *d,
     buf_release(&why);
 }
 
+static int read_sum(struct repository *d, const char *name,
+                    char ret_sum[REPOSITORY_SUM_SIZE], struct buf *why)
+{
+    enum { DIGITS = REPOSITORY_SUM_SIZE - 1 };
+    char sum_file[REPOSITORY_NAME_SIZE + 8], text[512] = "";
+    FILE *file = fmemopen(text, sizeof text - 1, "w");
+    if (!file) {
+        buf_printf(why, "out of memory");
+        return ERR_IO;
+    }
+    sum_name(name, sum_file);
+    int err = d->driver->get(d->ctx, sum_file, file, why);
+    fclose(file);
+    if (!err && strspn(text, "0123456789abcdef") != DIGITS) {
+        buf_printf(why, "%s/%s does not contain a SHA-256 checksum", d->text,
+                   sum_file);
+        err = ERR_CORRUPT;
+    }
+    if (!err) {
+        memcpy(ret_sum, text, DIGITS);
+        ret_sum[DIGITS] = 0;
+    }
+    return err;
+}
+
+/* Two jobs that begin in the same second choose the same name, and the file of
+ * one may end up with the checksum of the other. That one notices it here. */
+static int repository_check_sum(struct repository *d, const char *name,
+                                const char *sum, struct buf *why)
+{
+    char stored[REPOSITORY_SUM_SIZE];
+    struct buf ignored = BUF_INIT(REPOSITORY_WHY_MAX);
+    bool differs =
+        read_sum(d, name, stored, &ignored) == 0 && strcmp(stored, sum) != 0;
+    buf_release(&ignored);
+    if (differs) {
+        buf_printf(why, "another job has also written %s/%s", d->text, name);
+    }
+    return differs ? ERR_CORRUPT : 0;
+}
+
 int repository_store(struct repository *d, const char *path,
                      struct repository_backup *b, struct buf *why)
 {
@@ -386,7 +432,8 @@ int repository_store(struct repository *d, const char *path,
         err = d->driver->put(d->ctx, b->name, path, why);
     }
     leftovers_end(&note, err == 0);
-    return err;
+    return !err && d->is_shared ? repository_check_sum(d, b->name, sum, why)
+                                : err;
 }
 
 bool repository_takes_streams(const struct repository *d)
@@ -424,31 +471,6 @@ int repository_store_stream(struct repository *d, int fd,
     int err =
         d->driver->put_stream(d->ctx, b->name, fd, finish_stream, &s, why);
     leftovers_end(&note, err == 0);
-    return err;
-}
-
-static int read_sum(struct repository *d, const char *name,
-                    char ret_sum[REPOSITORY_SUM_SIZE], struct buf *why)
-{
-    enum { DIGITS = REPOSITORY_SUM_SIZE - 1 };
-    char sum_file[REPOSITORY_NAME_SIZE + 8], text[512] = "";
-    FILE *file = fmemopen(text, sizeof text - 1, "w");
-    if (!file) {
-        buf_printf(why, "out of memory");
-        return ERR_IO;
-    }
-    sum_name(name, sum_file);
-    int err = d->driver->get(d->ctx, sum_file, file, why);
-    fclose(file);
-    if (!err && strspn(text, "0123456789abcdef") != DIGITS) {
-        buf_printf(why, "%s/%s does not contain a SHA-256 checksum", d->text,
-                   sum_file);
-        err = ERR_CORRUPT;
-    }
-    if (!err) {
-        memcpy(ret_sum, text, DIGITS);
-        ret_sum[DIGITS] = 0;
-    }
     return err;
 }
 

@@ -77,6 +77,8 @@ const char *repository_scratch(const struct repository *d);
 void repository_set_keys(struct repository *d,
                          const struct age_keys *recipients,
                          const struct age_keys *identities);
+/* Makes repository_store() check that no other job has interfered. */
+void repository_expect_others(struct repository *d);
 bool repository_encrypts(const struct repository *d);
 /* From now on lists have only the files of this history. */
 void repository_select(struct repository *d, uint64_t history);
@@ -187,6 +189,7 @@ struct repository {
     char *text;
     const char *scratch;
     const struct age_keys *recipients, *identities;
+    bool is_shared; /* a job of an older version may ignore the lock */
     bool has_selection;
     uint64_t selected_history;
 };

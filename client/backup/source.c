@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "changes.h"
 #include "lease_ttls.h"
+#include "proto/backups.pb-c.h"
 #include "proto/limits.pb-c.h"
 #include "proto/proto.h"
 #include "proto/rpc.pb-c.h"
@@ -218,6 +219,11 @@ int source_lease_ttls(struct source *s, struct restore_lease *leases,
 int source_snapshot(struct source *s, int fd, struct buf *why)
 {
     uint64_t store_bytes;
+    Pbb__ReportRequest report = PBB__REPORT_REQUEST__INIT;
+    report.begins_backup = true;
+    /* Other servers lack this call, and any other error will occur again. */
+    cofre_call(s->c, RPC_PATH(Backups, Report), &report.base,
+               &pbb__report_response__descriptor, NULL);
     int err = source_expect_scan(s, &store_bytes, why);
     if (!err) {
         /* The whole transfer may take any time. */

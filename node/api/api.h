@@ -80,9 +80,9 @@ struct api_callbacks {
     int (*check_quota)(void *ctx);
     /* grpc_server_busy_part(). May be NULL. */
     double (*busy_part)(void *ctx);
-    /* A whole snapshot of at least this revision was sent to a client. May be
-     * NULL. */
-    void (*backed_up)(void *ctx, int64_t revision);
+    /* A whole snapshot of at least this revision was sent to the client at this
+     * address and port. May be NULL. */
+    void (*backed_up)(void *ctx, const char *client, int64_t revision);
     uint64_t (*next_request_id)(void *ctx);
     /* The cluster version, such as "3.7.0"; NULL until it is decided. */
     const char *(*cluster_version)(void *ctx);

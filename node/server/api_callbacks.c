@@ -198,7 +198,7 @@ int node_services_start(struct node *n)
                       .peer_entry_memory = node_survey_entry_memory,
                       .check_quota = node_survey_check_quota,
                       .busy_part = api_callbacks_busy_part,
-                      .backed_up = node_report_backup,
+                      .backed_up = node_backups_note_snapshot,
                       .next_request_id = api_callbacks_next_request_id,
                       .cluster_version = api_callbacks_cluster_version,
                       .downgrade = node_downgrade,
@@ -209,6 +209,7 @@ int node_services_start(struct node *n)
     api_add_rpcs(n->api, node_history_rpcs, n);
     api_add_rpcs(n->api, node_findings_rpcs, n);
     api_add_rpcs(n->api, node_migration_rpcs, n);
+    api_add_rpcs(n->api, node_backups_rpcs, n);
     NODE_EACH_FEATURE(f, n, rpcs) {
         api_add_rpcs(n->api, f->is->rpcs, f->state);
     }

@@ -1,4 +1,5 @@
 /* The table of all RPCs with their request and response types. */
+#include "proto/backups.pb-c.h"
 #include "table.h"
 
 #define KV "/etcdserverpb.KV/"
@@ -103,6 +104,11 @@ const struct method methods[] = {
     {"Node.LogLevel", "/cofre.Node/LogLevel",
      &pbn__log_level_request__descriptor, &pbn__log_level_response__descriptor,
      UNARY},
+    {"Backups.Report", "/cofre.Backups/Report",
+     &pbb__report_request__descriptor, &pbb__report_response__descriptor,
+     UNARY},
+    {"Backups.Lock", "/cofre.Backups/Lock", &pbb__lock_request__descriptor,
+     &pbb__lock_response__descriptor, UNARY},
 };
 const int method_count = sizeof methods / sizeof *methods;
 

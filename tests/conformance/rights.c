@@ -166,6 +166,8 @@ static const struct rule {
     {"Users.List", ADMIN},
     {"Node.Connections", ADMIN},
     {"Node.LogLevel", ADMIN},
+    {"Backups.Report", ADMIN},
+    {"Backups.Lock", ADMIN},
     {"Health.Check", FREE},
     {"Health.List", FREE},
 };

@@ -148,11 +148,12 @@ static void api_snapshot_filled(void *ctx)
         uint8_t hash[SNAPSHOT_HASH_SIZE];
         snapshot_hash_end(s->hash, hash);
         snapshot_send_blob(s, slice_of(hash, sizeof hash), 0);
-        grpc_finish(stream->call, GRPC_OK, NULL);
         const struct api_callbacks *callbacks = &s->api->config.callbacks;
         if (callbacks->backed_up) {
-            callbacks->backed_up(callbacks->ctx, s->revision);
+            callbacks->backed_up(callbacks->ctx, grpc_call_remote(stream->call),
+                                 s->revision);
         }
+        grpc_finish(stream->call, GRPC_OK, NULL);
         stream->state = NULL;
         snapshot_free(s);
         return;

@@ -171,6 +171,30 @@ static void findings_check_history(struct findings *f)
     }
 }
 
+static void findings_check_backup_jobs(struct findings *f)
+{
+    const Pbf__Report *own = f->view->own;
+    Pbf__ListResponse *r = f->result;
+    const char *last = "no backup is known";
+    if (own->n_backups) {
+        int64_t age_s = f->view->now_s - own->backups[0]->time_s;
+        r->last_backup = own->backups[0];
+        r->last_backup_age_s = age_s > 0 ? (uint64_t)age_s : 0;
+        last = arena_printf(f->arena, "the last full backup was taken %s ago",
+                            findings_span(f, r->last_backup_age_s));
+    }
+    const Pbf__BackupJobs *jobs = own->backup_jobs;
+    if (jobs) {
+        r->backup_jobs = arena_alloc(f->arena, sizeof *r->backup_jobs);
+        pbf__backup_jobs__init(r->backup_jobs);
+        r->backup_jobs->worked_ms = jobs->worked_ms;
+        r->backup_jobs->failed_ms = jobs->failed_ms;
+    }
+    if (jobs && jobs->error[0]) {
+        findings_add(f, FINDING_BACKUP_FAILED, NULL, jobs->error, last);
+    }
+}
+
 /* A backup is old when two more were due, by the longest recorded interval. */
 static void findings_check_backups(struct findings *f)
 {
@@ -272,6 +296,7 @@ void findings_check_resources(struct findings *f)
     findings_check_quota(f);
     findings_check_tenants(f);
     findings_check_history(f);
+    findings_check_backup_jobs(f);
     findings_check_backups(f);
     findings_compare_members(f);
     EACH_MEMBER(m, f->view) {

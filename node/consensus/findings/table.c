@@ -156,6 +156,12 @@ const struct finding_row finding_rows[FINDING_KINDS] = {
          "new connections fail once it has expired",
          "replace the file (no restart is needed); if it was created by "
          "`cofrectl cert`, run: cofrectl cert renew"},
+    [FINDING_BACKUP_FAILED] =
+        {"backup_failed", FINDING_WARNING, "a backup job has failed on {1}",
+         "if all volumes are lost, writes made since the last backup may be "
+         "lost; {2}",
+         "correct the job's settings or its destination; the next stored "
+         "backup clears this warning"},
     [FINDING_BACKUP_OLD] =
         {"backup_old", FINDING_WARNING,
          "the last full backup was taken {1} ago",

@@ -7,7 +7,6 @@
 #include "base/address.h"
 #include "base/bug.h"
 #include "base/clock.h"
-#include "base/err.h"
 #include "records.h"
 #include "server/aside/aside.h"
 #include "server/history/history.h"
@@ -19,97 +18,8 @@
 #include "state.h"
 #include "survey.h"
 
-enum {
-    FILES_INTERVAL_MS = 10000, /* between checks of disks and certificates */
-    BACKUPS_BYTES_MAX = 1024,
-};
-
-/* ---- backups: <member>/backups is a Report with this field alone ---- */
-
-static void report_put_backups(struct survey_backups *b, Pbf__Report *r,
-                               Pbf__Backup *list[SURVEY_BACKUPS_MAX])
-{
-    for (uint32_t i = 0; i < b->count; i++) {
-        list[i] = &b->list[i];
-    }
-    r->backups = list;
-    r->n_backups = b->count;
-}
-
-static void report_append_packed(const Pbf__Report *r, struct buf *out)
-{
-    if (buf_reserve(out, pbf__report__get_packed_size(r)) == 0) {
-        out->size += pbf__report__pack(r, out->data + out->size);
-    }
-}
-
-static bool report_add_backups(struct survey_records *records,
-                               const Pbf__Report *from)
-{
-    bool has_new = false;
-    for (size_t i = 0; i < from->n_backups; i++) {
-        has_new |=
-            survey_backups_add(&records->backups, from->backups[i]->time_s,
-                               from->backups[i]->revision, clock_unix_s());
-    }
-    return has_new;
-}
-
-static int report_decode_backups(void *records, struct slice bytes)
-{
-    Pbf__Report *r = survey_report_decode(bytes);
-    if (r == NULL) {
-        return ERR_CORRUPT;
-    }
-    report_add_backups(records, r);
-    pbf__report__free_unpacked(r, NULL);
-    return 0;
-}
-
-static bool report_encode_backups(void *ctx, int64_t now_s, struct buf *out)
-{
-    struct survey_records *records = ctx;
-    Pbf__Report r = PBF__REPORT__INIT;
-    Pbf__Backup *list[SURVEY_BACKUPS_MAX];
-    if (records->has_new_backups) {
-        records->has_new_backups = false;
-        report_put_backups(&records->backups, &r, list);
-        report_append_packed(&r, out);
-    }
-    return true;
-}
-
-static void report_encode_backups_again(void *ctx)
-{
-    struct survey_records *records = ctx;
-    records->has_new_backups = true;
-}
-
-static const struct notes_kind backups_kind = {
-    .file = "backups",
-    .name = "the backup timestamps",
-    .bytes_max = BACKUPS_BYTES_MAX,
-    .decode = report_decode_backups,
-    .encode = report_encode_backups,
-    .encode_again = report_encode_backups_again,
-};
-
-void report_merge(struct node *n, const Pbf__Report *other)
-{
-    struct survey_records *records = &n->survey->records;
-    records->has_new_backups |= report_add_backups(records, other);
-}
-
-void node_report_backup(void *ctx, int64_t revision)
-{
-    struct node *n = ctx;
-    int64_t now_s = clock_unix_s();
-    if (n->survey) {
-        struct survey_records *records = &n->survey->records;
-        records->has_new_backups |=
-            survey_backups_add(&records->backups, now_s, revision, now_s);
-    }
-}
+/* Between checks of disks and certificates. */
+enum { FILES_INTERVAL_MS = 10000 };
 
 /* ---- the disk: measured on the pool, since a file system may block ---- */
 
@@ -410,9 +320,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     r->witness_error = arena_strdup(
         arena,
         r->witness_id ? "this build of cofre does not support --witness" : "");
-    report_put_backups(
-        &records->backups, r,
-        arena_alloc(arena, SURVEY_BACKUPS_MAX * sizeof *r->backups));
+    backups_put(&n->survey->backups, r, arena);
     if (records->certificate.flag) {
         r->certificate_expiry_s = records->certificate.expiry_s;
         r->certificate_flag = arena_strdup(arena, records->certificate.flag);
@@ -449,7 +357,7 @@ void node_report_answer(struct node *n, struct slice request,
     if (report_has_store(n)) {
         r->entry_memory_bytes = api_entry_memory_max(n->api);
     }
-    report_append_packed(r, &body);
+    survey_report_encode(r, &body);
     peer_answer(rq, 200, "application/protobuf", buf_slice(&body));
     buf_release(&body);
     arena_release(&arena);
@@ -488,14 +396,13 @@ void report_tick(struct node *n, uint64_t now_ms)
         loop_offload(n->loop, report_measure_disk, report_on_disk,
                      records->disk_job);
     }
-    notes_save(&records->backups_file, clock_unix_s());
+    notes_save(&n->survey->backups.file, clock_unix_s());
 }
 
 void report_start(struct node *n)
 {
-    struct survey_records *records = &n->survey->records;
-    notes_open(&records->backups_file, n->loop, n->paths.member, &backups_kind,
-               records);
+    struct survey_backup_record *b = &n->survey->backups;
+    notes_open(&b->file, n->loop, n->paths.member, &backups_file_kind, b);
 }
 
 void report_stop(struct node *n)
@@ -504,5 +411,5 @@ void report_stop(struct node *n)
     if (records->disk_job) {
         records->disk_job->records = NULL;
     }
-    notes_close(&records->backups_file);
+    notes_close(&n->survey->backups.file);
 }

@@ -284,6 +284,10 @@ void node_findings_metrics(struct node *n, struct buf *out)
                  "Number of voters that can currently fail without stopping "
                  "writes; -1 if the cluster cannot accept writes.",
                  list->tolerated_failures);
+    metric_gauge(
+        out, "cofre_last_backup_timestamp_seconds",
+        "Time of the cluster's last full backup, or 0 if none is known.",
+        list->last_backup ? (double)list->last_backup->time_s : 0);
     metric_head(out, "gauge", "cofre_findings",
                 "Number of findings of each kind, as listed by `cofrectl "
                 "endpoint health --cluster`.");

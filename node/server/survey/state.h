@@ -60,9 +60,18 @@ struct survey_records {
     uint64_t next_files_ms;
     int64_t compact_revision;
     uint64_t compacted_ms; /* compact_revision was first seen at this time */
-    struct survey_backups backups;
-    bool has_new_backups; /* the file lacks some */
-    struct notes backups_file;
+};
+
+/* Private to backups.c, except for the file. */
+struct survey_backup_record {
+    struct survey_backups last;
+    struct survey_jobs jobs;
+    bool is_unsaved; /* the file is outdated */
+    struct notes file;
+    /* Hashes of the addresses of jobs that have begun a backup; 0: unused. */
+    uint64_t job_clients[SURVEY_JOBS_MAX];
+    uint64_t begun_count;
+    struct survey_locks locks;
 };
 
 /* A finding, or the summary, at the last survey. */
@@ -110,18 +119,25 @@ struct node_survey {
     uint64_t situation;      /* hash, see survey_notice_changes() */
     uint64_t hurry_until_ms; /* each tick before this time requests reports */
     struct survey_records records;
+    struct survey_backup_record backups;
     struct survey_lag lag;
 };
 
 /* survey.c */
 bool survey_is_reachable(const struct survey_peer *p);
 
+/* backups.c */
+extern const struct notes_kind backups_file_kind;
+/* The report is valid until the record changes. */
+void backups_put(struct survey_backup_record *b, Pbf__Report *r,
+                 struct arena *arena);
+/* Adds what another member's report has. */
+void backups_merge(struct survey_backup_record *b, const Pbf__Report *from);
+
 /* report.c */
 void report_start(struct node *n);
 void report_tick(struct node *n, uint64_t now_ms);
 void report_stop(struct node *n);
-/* Adds the backups of another member's report to the own record. */
-void report_merge(struct node *n, const Pbf__Report *other);
 /* The report is allocated in `arena`. */
 Pbf__Report *report_own(struct node *n, struct arena *arena);
 

@@ -89,7 +89,7 @@ static void survey_on_answer(void *ctx, int err, int status,
         p->knows_standbys = report && report->knows_standbys;
     }
     if (report && !p->has_failed) {
-        report_merge(p->node, report);
+        backups_merge(&p->node->survey->backups, report);
         standby_note_report(p, report);
         p->entry_memory_bytes = survey_entry_memory_of(p->node, report);
     }

@@ -43,8 +43,13 @@ void node_findings_explain_readiness(void *node, struct buf *out);
 /* A request with a body also asks for a check of the witness. */
 void node_report_answer(struct node *n, struct slice request,
                         struct peer_request *rq);
+
+/* backups.c */
+/* Their state is the node. */
+extern const struct api_rpc node_backups_rpcs[];
 /* The callback of `api`. */
-void node_report_backup(void *node, int64_t revision);
+void node_backups_note_snapshot(void *node, const char *client,
+                                int64_t revision);
 
 /* standby.c */
 void node_standby_tick(struct node *n);

@@ -25,6 +25,7 @@
 #define RPC_OF_Lock "/v3lockpb.Lock/"
 #define RPC_OF_Election "/v3electionpb.Election/"
 #define RPC_OF_Health "/grpc.health.v1.Health/"
+#define RPC_OF_Backups "/cofre.Backups/"
 #define RPC_OF_Limits "/cofre.Limits/"
 #define RPC_OF_Node "/cofre.Node/"
 #define RPC_OF_Findings "/cofre.Findings/"
@@ -106,6 +107,10 @@
     X(Times,  List,    UNARY,         USER,    READS,  NO_PATH, UNARY(node_list_times))
 #define RPCS_OF_FINDINGS(X) \
     X(Findings, List,  UNARY,         USER,    READS,  PATH("findings/list", pbf, list), EVERYWHERE(findings_list))
+/* These change nothing that an audit log should record every few seconds. */
+#define RPCS_OF_BACKUPS(X) \
+    X(Backups, Report, UNARY,         ADMIN,   READS,  NO_PATH, EVERYWHERE(backups_report)) \
+    X(Backups, Lock,   UNARY,         ADMIN,   READS,  NO_PATH, EVERYWHERE(backups_lock))
 #define RPCS_OF_MIGRATION(X) \
     X(Migration, Finalize, UNARY,     ADMIN,   ACTS,   PATH("migration/finalize", pbmig, finalize), EVERYWHERE(finalize_serve))
 /* clang-format on */

@@ -8,6 +8,7 @@
 #include "backup.h"
 #include "backup/follow_thread.h"
 #include "backup/metrics.h"
+#include "backup/reporter.h"
 #include "backup/retention.h"
 #include "backup/scratch.h"
 #include "base/clock.h"
@@ -40,6 +41,9 @@ static const struct pflag save_flags[] = {
     {"keep-for", PFLAG_STRING, "",
      "instead of --keep: keep what is needed to restore any state in this "
      "period, such as 7d or 12h"},
+    {"lock", PFLAG_BOOL, "false",
+     "with --every: wait until no other job with --lock writes to this "
+     "destination, and exit if the lock is lost (or set BACKUP_LOCK=true)"},
     {"metrics-port", PFLAG_INT, "0",
      "with --every: serve Prometheus /metrics and /health on this port (0: "
      "disabled)"},
@@ -59,6 +63,7 @@ struct save_job {
     struct save_options options;
     struct retention_rule retention;
     int64_t every_s;
+    bool wants_lock;
     struct follow_thread *follow; /* NULL: without --follow */
     /* The last backup has failed although the cluster responded. */
     bool has_failed;
@@ -189,6 +194,13 @@ static void backup_save_print_error(const char *what, struct buf *why)
     buf_reset(why, why->max);
 }
 
+/* For reports, in which 0 means a failure. An empty store's snapshot has that
+ * revision too. */
+static int64_t backup_save_revision(int err, const struct save_result *r)
+{
+    return err ? 0 : r->backup.revision > 0 ? r->backup.revision : 1;
+}
+
 static void note_newest(struct save_job *s, const struct repository_backup *b)
 {
     s->metrics.newest_s = b->made;
@@ -248,6 +260,7 @@ static void backup_save_await_cluster(struct save_job *s, time_t deadline)
         source_free(source);
         if (!err) {
             backup_health_set(BACKUP_PART_FULL, true);
+            backup_health_confirm();
             break;
         }
         if (i + 1 == s->endpoint_count) {
@@ -283,9 +296,14 @@ _Noreturn static void save_at_intervals(struct save_job *s)
             pause_s(wait);
         }
         time_t begin = clock_unix_s();
+        backup_health_begin_saving();
         int err = backup_save_one(s, &r, &why);
         s->has_failed = err && (s->has_failed || r.stage > SAVE_CONNECTING);
         backup_health_set(BACKUP_PART_FULL, !err);
+        if (s->has_failed) {
+            backup_health_fail(BACKUP_PART_FULL, buf_text(&why));
+        }
+        backup_health_end_saving(backup_save_revision(err, &r));
         /* A cluster that returns may need a full backup before any of its
          * changes can be stored, so it is polled without a longer pause. */
         bool was_awaited = awaits_cluster;
@@ -370,15 +388,70 @@ static void read_flags(struct save_job *s)
     }
 }
 
+/* Unlike the flag, the variable does not stop an older version from starting.
+ */
+static bool backup_save_wants_lock(const struct save_job *s)
+{
+    const char *text = getenv("BACKUP_LOCK");
+    bool wants = pflag_bool(&s->x->flags, "lock");
+    if (wants && !s->every_s) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "--lock requires --every");
+    }
+    if (!pflag_given(&s->x->flags, "lock") && text && *text &&
+        text_parse_bool(slice_str(text), &wants) != 0) {
+        cli_exit(CLI_EXIT_BAD_ARGS, "BACKUP_LOCK must be true or false");
+    }
+    return wants;
+}
+
+static void backup_save_report(const struct save_job *s, int64_t revision,
+                               const char *error)
+{
+    struct cofre *c = cli_open_one(s->x, pflag_text(&s->x->flags, "endpoints"));
+    reporter_send(c, revision, error, s->every_s > 0);
+    cofre_close(c);
+}
+
+static struct cofre *backup_save_open_leader(void *x, const char *url)
+{
+    return cli_try_open(x, url);
+}
+
+/* The metrics of a waiting job describe the backups of the one that works. */
+static void backup_save_on_wait(void *job)
+{
+    first_wait(job);
+}
+
+static void backup_save_start_reporter(struct save_job *s)
+{
+    /* The thread needs flags with an arena of their own. */
+    static struct cli own;
+    struct cofre *c = cli_open_one(s->x, pflag_text(&s->x->flags, "endpoints"));
+    own = *s->x;
+    arena_init(&own.flags.arena);
+    errno = reporter_start(&(struct reporter_config){
+        c, backup_save_open_leader, &own,
+        s->wants_lock ? repository_text(s->repository) : NULL,
+        backup_save_on_wait, s});
+    if (errno) {
+        cli_exit(CLI_EXIT_ERROR, "cannot start a thread: %s", strerror(errno));
+    }
+}
+
 static struct repository *backup_save_open(const struct save_job *s,
                                            const char *where)
 {
     struct repository *d = NULL;
     struct buf why = BUF_INIT(REPOSITORY_WHY_MAX);
     if (repository_open(where, true, &d, &why) != 0) {
+        backup_save_report(s, 0, buf_text(&why));
         cli_exit(CLI_EXIT_INVALID_INPUT, "%s", buf_text(&why));
     }
     repository_set_keys(d, s->options.codec.recipients, NULL);
+    if (s->wants_lock) {
+        repository_expect_others(d);
+    }
     return d;
 }
 
@@ -392,6 +465,7 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     }
     cli_begin(x, CLI_TEXT_ONLY);
     read_flags(&s);
+    s.wants_lock = backup_save_wants_lock(&s);
     s.endpoints = cli_endpoints(x, &s.endpoint_count);
     scratch_guard(s.every_s > 0);
     s.repository = backup_save_open(&s, argv[0]);
@@ -405,6 +479,9 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     if (port && backup_metrics_serve((uint16_t)port) != 0) {
         cli_exit(CLI_EXIT_ERROR, "--metrics-port %" PRId64 ": %s", port,
                  strerror(errno));
+    }
+    if (s.every_s) {
+        backup_save_start_reporter(&s);
     }
     if (pflag_bool(&x->flags, "follow")) {
         s.retention.every_s = s.every_s;
@@ -423,6 +500,9 @@ static void backup_save_run_save(struct cli *x, int argc, char **argv)
     struct save_result r;
     int err = backup_save_one(&s, &r, &why);
     buf_release(&r.change);
+    if (r.stage > SAVE_CONNECTING) {
+        backup_save_report(&s, backup_save_revision(err, &r), buf_text(&why));
+    }
     if (err) {
         cli_exit(CLI_EXIT_ERROR, "backup failed: %.*s", (int)why.size,
                  (const char *)why.data);

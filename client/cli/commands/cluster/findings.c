@@ -99,6 +99,14 @@ void cli_findings_json(struct buf *out, const Pbf__ListResponse *list)
         }
     }
     buf_append_str(out, standby_count ? "]" : "");
+    if (list->last_backup) {
+        buf_printf(out, ",\"last_backup_age_s\":%" PRIu64,
+                   list->last_backup_age_s);
+    }
+    if (list->backup_jobs) {
+        buf_append_str(out, ",\"backup_jobs\":");
+        cli_json_message(out, &list->backup_jobs->base, true);
+    }
 }
 
 bool cli_findings_await_witness(struct cofre *c, uint64_t timeout_ms)

@@ -131,6 +131,7 @@ function summary() {
         say(list.has_witness ? "healthyAndWitness" : "healthyMembers", health(members)),
         ...standbys.length ? [say("healthyStandbys", health(standbys))] : [],
         say(tolerated < 0 ? "noWrites" : tolerated === 0 ? "survivesNone" : "survives", { count: tolerated }),
+        ...list.last_backup ? [say("lastBackup", { time: duration(Number(list.last_backup_age_s ?? 0)) })] : [],
     ].join(" ");
 }
 
