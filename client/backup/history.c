@@ -250,6 +250,9 @@ static int backup_history_identify_in(struct repository *d,
     uint64_t newest = count ? all[count - 1].label.history : 0;
     bool is_restored = backup_history_is_chosen(list, all, count, c);
     bool is_continued = false, were_empty = true, is_split = false;
+    /* A restore already asks which history to use, so an earlier one can
+     * continue, as after a takeover that has left both sites running. */
+    bool is_contested = false;
     int err = 0;
     for (size_t i = count; i > 0 && !err; i--) {
         enum backup_history_relation relation;
@@ -266,6 +269,11 @@ static int backup_history_identify_in(struct repository *d,
         }
         if (relation == BACKUP_HISTORY_SAME &&
             !recovery_is_empty(&all[i - 1])) {
+            if (all[i - 1].label.id && is_contested && !is_continued) {
+                *ret_history = all[i - 1].label.history;
+                free(all);
+                return err;
+            }
             /* An earlier cluster is back, or, without an ID, was restored. It
              * replaces empty ones without doubt, but not those that were
              * written to in the meantime. */
@@ -273,7 +281,10 @@ static int backup_history_identify_in(struct repository *d,
             is_restored = were_empty || (is_restored && !all[i - 1].label.id);
             break;
         }
-        were_empty &= recovery_is_empty(&all[i - 1]);
+        if (were_empty && !recovery_is_empty(&all[i - 1])) {
+            is_contested = !(all[i - 1].label.history & HISTORY_RESTORED);
+            were_empty = false;
+        }
     }
     free(all);
     uint64_t position = (newest >> HISTORY_POSITION_SHIFT) + 1;

@@ -53,24 +53,51 @@ static void retention_by_time(struct repository_list *list,
     free(all);
 }
 
+/* Whether another job has added to the history of `b` since `first` was made.
+ */
+static bool retention_is_foreign(const struct repository_list *list,
+                                 const struct repository_backup *b,
+                                 const struct repository_backup *first)
+{
+    while (b + 1 < list->all + list->count &&
+           b[1].label.history == b->label.history) {
+        b++;
+    }
+    return b->made > first->made;
+}
+
+/* Counts the job's own history first, and leaves others to their own jobs. */
 static void retention_by_count(struct repository_list *list,
                                const struct retention_rule *rule)
 {
     size_t count;
     struct recovery_window *all = recovery_windows(list, &count);
+    const struct repository_backup *own = list->all, *end = own + list->count;
+    while (own + 1 < end && strcmp(own->name, rule->newest) != 0) {
+        own++;
+    }
+    while (own > list->all && own[-1].label.history == own->label.history) {
+        own--;
+    }
     bool is_expired = false;
-    for (int64_t newer = 0; (size_t)newer < list->count; newer++) {
-        struct repository_backup *b =
-            &list->all[list->count - 1 - (size_t)newer];
+    int64_t newer = 0;
+    for (size_t i = 2 * list->count; i-- > 0;) {
+        struct repository_backup *b = &list->all[i % list->count];
+        bool is_own = b->label.history == own->label.history;
+        if (is_own != (i >= list->count) ||
+            (!is_own && retention_is_foreign(list, b, own))) {
+            continue;
+        }
         bool is_in_period =
             rule->every_s &&
             (rule->now - b->made) / rule->every_s < rule->keep - 1;
         is_expired |= newer >= rule->keep && !is_in_period;
         b->is_expired =
             is_expired ||
-            (newer / 2 >= rule->keep && b > list->all &&
+            (rule->every_s && newer / 2 >= rule->keep && b > list->all &&
              b[-1].made / rule->every_s == b->made / rule->every_s &&
              retention_replaces(all, count, b - 1, b));
+        newer++;
     }
     free(all);
 }
