@@ -1,5 +1,6 @@
 /* Makes keys and certificates. */
 #include <openssl/core_names.h>
+#include <openssl/err.h>
 #include <openssl/rand.h>
 #include <openssl/rsa.h>
 #include <stdlib.h>
@@ -296,6 +297,41 @@ int pki_make(const struct pki_request *r, const struct pki_pair *signer,
     }
     *ret_pair = p;
     return 0;
+}
+
+static int pki_make_verify(const struct pki_pair *p, const struct pki_pair *ca,
+                           int purpose, struct buf *why)
+{
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    int err = 0;
+    if (!store || !ctx || !X509_STORE_add_cert(store, ca->cert) ||
+        !X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN) ||
+        !X509_STORE_CTX_init(ctx, store, p->cert, NULL) ||
+        !X509_STORE_CTX_set_purpose(ctx, purpose)) {
+        err = pki_fail(why, "cannot verify the certificate");
+    } else if (X509_verify_cert(ctx) != 1) {
+        buf_printf(
+            why, "the CA does not permit this certificate for a %s: %s",
+            purpose == X509_PURPOSE_SSL_SERVER ? "server" : "client",
+            X509_verify_cert_error_string(X509_STORE_CTX_get_error(ctx)));
+        err = ERR_INVALID;
+    }
+    X509_STORE_CTX_free(ctx);
+    X509_STORE_free(store);
+    ERR_clear_error();
+    return err;
+}
+
+int pki_check_issued(const struct pki_pair *p, const struct pki_pair *ca,
+                     unsigned uses, struct buf *why)
+{
+    int err = uses & PKI_FOR_SERVERS
+                  ? pki_make_verify(p, ca, X509_PURPOSE_SSL_SERVER, why)
+                  : 0;
+    return !err && uses & PKI_FOR_CLIENTS
+               ? pki_make_verify(p, ca, X509_PURPOSE_SSL_CLIENT, why)
+               : err;
 }
 
 int pki_renew(struct pki_pair *p, const struct pki_pair *signer, uint32_t days,

@@ -69,6 +69,11 @@ void pki_free(struct pki_pair *p); /* NULL is fine */
 int pki_make(const struct pki_request *r, const struct pki_pair *signer,
              struct pki_pair **ret_pair, struct buf *why);
 
+/* Checks that someone who trusts `ca` accepts the certificate for PKI_FOR_*
+ * `uses`, which the CA's constraints may prevent. ERR_INVALID. */
+int pki_check_issued(const struct pki_pair *p, const struct pki_pair *ca,
+                     unsigned uses, struct buf *why);
+
 /* Renews a certificate: with a new validity period and a new serial number,
  * which only a CA that keeps its key also keeps. The rest of its content stays.
  * `signer`: the CA that signed it before, as above. `new_key`: also makes a new
@@ -98,6 +103,8 @@ int pki_read_both(const char *cert_path, const char *key_path,
  * the owner can read a key. ERR_IO. */
 int pki_save(const struct pki_pair *p, const char *cert_path,
              const char *key_path, struct buf *why);
+/* Appends the certificate in PEM format, without its chain. */
+void pki_append_certificate(const struct pki_pair *p, struct buf *out);
 /* Creates a directory and its missing parents, for the owner alone. ERR_IO. */
 int pki_make_directory(const char *path, struct buf *why);
 

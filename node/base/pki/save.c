@@ -114,3 +114,13 @@ int pki_save(const struct pki_pair *p, const char *cert_path,
     BIO_free(out);
     return err;
 }
+
+void pki_append_certificate(const struct pki_pair *p, struct buf *out)
+{
+    BIO *pem = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    PEM_write_bio_X509(pem, p->cert);
+    long size = BIO_get_mem_data(pem, &text);
+    buf_append(out, text, (size_t)size);
+    BIO_free(pem);
+}

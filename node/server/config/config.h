@@ -270,4 +270,17 @@ static inline bool config_has_certificate_users(const struct config *c)
     return c->client_tls.client_cert_auth || c->member_cert_auth;
 }
 
+/* ---- for a program that is not a node, and accepts the flags of all features
+ * ---- */
+struct config_setting {
+    const char *name, *value;
+};
+/* NULL: there is no such flag. */
+const struct flag *config_find_flag(const char *name);
+/* ERR_INVALID: `why` has the reason, and *ret_index the setting. */
+int config_check_settings(const struct config_setting *list, size_t count,
+                          size_t *ret_index, struct buf *why);
+/* Whether a plain scalar of YAML means null. */
+bool config_yaml_is_null(const char *text);
+
 #endif

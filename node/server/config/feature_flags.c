@@ -1,7 +1,7 @@
 /* The flags of the features. Every build has all of them, so that it can reject
  * those of an omitted feature by name. features/list.sh finds each NAME_flags.
  */
-#include "config.h"
+#include "internal.h"
 
 const struct flag audit_flags[] = {
     {"audit-log", "",
@@ -108,3 +108,7 @@ const struct flag witness_flags[] = {
      .type = FLAG_STRING, .group = FLAGS_CLUSTER},
     {0},
 };
+
+const struct flag *const config_feature_flags[] = {
+    audit_flags,    console_flags,  discovery_flags, gateway_flags, load_flags,
+    takeover_flags, timeline_flags, webhooks_flags,  witness_flags, NULL};

@@ -19,6 +19,8 @@ extern struct flag flag_table[CONFIG_FLAGS_MAX];
 extern size_t flag_count;
 /* Those of config_add_feature(); a NULL name ends the list. */
 extern struct config_feature config_features[];
+/* The flags of all features, terminated by NULL. */
+extern const struct flag *const config_feature_flags[];
 
 static inline bool flag_is_obsolete(const struct flag *f)
 {
@@ -58,9 +60,8 @@ void config_set_defaults(struct config *c);
  * `why`. */
 int config_read_file(struct config *c, const char *path, struct buf *why);
 
-/* YAML's plain scalars: whether one means null, and the text that a flag of
- * this type accepts for it, which the caller frees. */
-bool config_yaml_is_null(const char *text);
+/* The text that a flag of this type accepts for a plain scalar of YAML, which
+ * the caller frees. */
 char *config_yaml_value(const char *text, enum flag_type type);
 
 /* Handles the error of a variable or a key in the file. True: it has become a
