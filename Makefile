@@ -127,7 +127,7 @@ USES_client := net h2 grpc proto snapshot
 USES_restore := apply lease proto v2entry snapshot kvdb mvcc wal raft replica lifecycle datadir
 USES_backup := client grpc proto s3 lineage restore times
 PARTS_cli := core formats $(patsubst client/cli/%,%,$(wildcard client/cli/commands/*))
-USES_cli := $(USES_client) client backup apply auth authfile pflag pki replica lifecycle member datadir restore srv times httpclient hookdef
+USES_cli := $(USES_client) client backup apply auth authfile pflag pki replica lifecycle member datadir restore srv times httpclient hookdef config
 
 $(foreach l,$(LAYERS),$(foreach m,$(IN_$(l)),$(eval FOLDER_$(m) := node/$(l)$(if $(filter $(l),$(m)),,/$(m)))))
 FOLDER_client := client/lib
@@ -246,7 +246,10 @@ $(foreach f,$(FLAVOURS),$(WITH_VERSION:%.c=$(BUILD)/$(f)/%.o)): VERSION
 
 $(BUILD)/gen/production/files.h: $(addprefix deploy/production/,embed.sh cofre.env settings.env compose.yml manage.sh)
 	@mkdir -p $(@D); $^ >$@
-$(FLAVOURS:%=$(BUILD)/%/client/cli/commands/cert/init.o): $(BUILD)/gen/production/files.h
+$(FLAVOURS:%=$(BUILD)/%/client/cli/commands/cert/init_directory.o): $(BUILD)/gen/production/files.h
+$(BUILD)/gen/production/agent.h: $(addprefix deploy/production/,embed.sh agent.sh)
+	@mkdir -p $(@D); $^ >$@
+$(FLAVOURS:%=$(BUILD)/%/client/cli/commands/apply/remote.o): $(BUILD)/gen/production/agent.h
 
 # The feature list, rewritten only when its content changes. Tests also link nodes with other lists: gen/features/none.c, all.c, without-NAME.c.
 features_of = $(if $(filter chosen,$(1)),$(FEATURES),$(if $(filter none,$(1)),,$(foreach f,$(ALL_FEATURES),$(if $(filter $(1:without-%=%),$(f) $(NEEDS_$(f))),,$(f)))))

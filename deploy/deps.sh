@@ -56,10 +56,10 @@ PROOF_PACKAGES="$FUZZ_PACKAGES $CRASH_PACKAGES $WEATHER_PACKAGES $BENCH_PACKAGES
     $ARM64_PACKAGES $HOSTS_PACKAGES debootstrap spin dnsmasq-base chromium chromium-driver
     systemd-container rpm fish mandoc skopeo zsh libevent-dev libglib2.0-dev
     python3-venv rust-coreutils"
-# Reverse proxies that the tests put in front of a node. Installing their packages would start
-# services, so they are only unpacked into the build directory. PROXY_LIBRARIES are installed.
-PROXY_PACKAGES="nginx nginx-common apache2 haproxy"
-PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 $HAPROXY_LIBRARIES"
+# Reverse proxies that the tests put in front of a node, and an ssh server. Installing them would
+# start services, so they are only unpacked into the build directory. PROXY_LIBRARIES are installed.
+PROXY_PACKAGES="nginx nginx-common apache2 haproxy openssh-server"
+PROXY_LIBRARIES="apache2-bin media-types libpcre2-8-0 libwrap0 openssh-client sudo $HAPROXY_LIBRARIES"
 
 CROSS=${CROSS:-}
 [ -z "$CROSS" ] || CC=$CROSS-gcc
@@ -233,7 +233,8 @@ CONF
 }
 
 unpack_proxies() {
-    [ ! -d "$BUILD/proxies" ] || return 0
+    [ ! -e "$BUILD/proxies/usr/sbin/sshd" ] || return 0
+    rm -rf "$BUILD/proxies"
     mkdir -p "$BUILD"
     work=$(mktemp -d "$(cd "$BUILD" && pwd)/proxies.XXXXXX")
     say "unpacking: $PROXY_PACKAGES"

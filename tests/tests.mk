@@ -142,6 +142,7 @@ FUZZ_age := backup
 FUZZ_audit := audit api
 FUZZ_authfile := authfile
 FUZZ_changes := backup
+FUZZ_cluster_file := cli
 FUZZ_cofrectl := cli
 WRAP_cofrectl := cli_exit pflag_init pflag_release
 FUZZ_config := config

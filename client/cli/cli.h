@@ -491,6 +491,7 @@ extern const struct cli_command cli_hook;
 extern const struct cli_command cli_context;
 extern const struct cli_command cli_incr;
 extern const struct cli_command cli_init;
+extern const struct cli_command cli_cluster;
 extern const struct cli_command cli_ls;
 extern const struct cli_command cli_migrate;
 extern const struct cli_command cli_mv;

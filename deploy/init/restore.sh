@@ -101,6 +101,13 @@ if [ -e "$restoring" ]; then
     [ -n "$is_only" ] || exec cofre "$@"
 fi
 [ -z "$is_only" ] || [ ! -e "$member" ] || exit 0
+if [ -n "${COFRE_RESTORE_PENDING:-}" ]; then
+    warn "no host has data, but the cluster has existed; bring back its data, or run: cofrectl cluster restore"
+    trap 'exit 0' TERM INT
+    sleep 5 &
+    wait "$!"
+    exec cofre "$@"
+fi
 mkdir -p "$restoring"
 backup=$COFRE_RESTORE
 at=

@@ -103,6 +103,10 @@ elif [ -n "${COFRE_RESTORE:-}" ] && [ -n "${ETCD_WAL_DIR:-}" ] && [ ! -e "$data/
     ls "$ETCD_WAL_DIR"/*.wal >/dev/null 2>&1; then
     warn "ignoring COFRE_RESTORE because $ETCD_WAL_DIR contains a log; to restore, empty it on all nodes"
 fi
+# A node that waits for a restore never bootstraps, and restore.sh keeps it waiting.
+if [ -z "${COFRE_RESTORE:-}" ] && is_true "${COFRE_CLUSTER_EXISTS:-}"; then
+    export COFRE_RESTORE=pending COFRE_RESTORE_PENDING=true
+fi
 [ -z "$hosts" ] || say "this host is $own_host; cluster hosts: $(list_hosts)"
 [ -z "${host:-}" ] || (umask 077 && mkdir -p "$data" && echo "$host" >"$data/host")
 # For cofre-leave and cofre-recover on a host with systemd.

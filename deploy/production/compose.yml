@@ -1,8 +1,10 @@
-# One host of a cluster from `cofrectl init`. It uses the same paths and ports as the systemd service.
+# One host of a cluster from `cofrectl cluster` or `init`. It uses the same paths and ports as the systemd service.
 name: cofre-host
 
 x-common: &common
   image: ${COFRE_IMAGE:-cofre:latest}
+  # manage writes this file.
+  extends: {file: compose.logs.yml, service: logs}
   restart: unless-stopped
   network_mode: host
   user: "10001:10001"
@@ -14,6 +16,8 @@ x-common: &common
     ETCDCTL_CERT: /etc/cofre/node.pem
     ETCDCTL_KEY: /etc/cofre/node.key
     TMPDIR: /var/lib/cofre
+    # Shows `cofrectl cluster apply` whether the container is outdated.
+    COFRE_SETTINGS_ID: ${COFRE_SETTINGS_ID:-}
   volumes:
     - /etc/cofre:/etc/cofre:ro
     - /var/lib/cofre:/var/lib/cofre

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the files that `cofrectl init` writes as C strings: cofre.env becomes production_cofre_env.
+# Prints the files that cofrectl installs or runs on hosts as C strings: cofre.env becomes production_cofre_env.
 set -eu
 for file; do
     echo "static const char production_$(basename "$file" | tr . _)[] ="

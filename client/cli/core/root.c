@@ -122,9 +122,10 @@ static const struct cli_command help = {
 };
 
 /* The first OWN_COMMANDS exist only under the name cofrectl. */
-enum { OWN_COMMANDS = 12 };
+enum { OWN_COMMANDS = 13 };
 static const struct cli_command *const commands[] = {&cli_quota,
                                                      &cli_init,
+                                                     &cli_cluster,
                                                      &cli_reclaim,
                                                      &cli_migrate,
                                                      &cli_limit,

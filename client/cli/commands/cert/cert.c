@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "cert.h"
 #include "cli/commands/backup/backup.h"
+#include "init.h"
 #include "net/net.h"
 
 enum { HOSTS_MAX = 256 };
@@ -200,6 +201,9 @@ static void cert_make_signed(struct cli *x, const struct pki_request *r)
     refuse_existing(x, &f);
     struct pki_pair *ca = cli_cert_ca(x, f.dir);
     cert_make(x, &f, r, ca);
+    if (r->uses == PKI_FOR_CLIENTS) {
+        init_note_client(x, f.cert, false);
+    }
     pki_free(ca);
 }
 

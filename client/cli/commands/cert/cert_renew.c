@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "cert.h"
+#include "init.h"
 
 enum { DAY_S = 24 * 3600 };
 
@@ -126,6 +126,7 @@ static void run_renew(struct cli *x, int argc, char **argv)
         }
         if (is_due) {
             cert_renew_renew(x, &r);
+            init_note_client(x, r.path, true);
         }
         buf_printf(&text, "%s: %svalid until ", r.path,
                    is_due ? "" : "not renewed, ");

@@ -1,108 +1,12 @@
-/* init: the list of hosts, and the settings of each host and of the operator.
+/* init: applies its arguments to the list of hosts, and writes the directories.
  */
 #include "init.h"
 
-#include <arpa/inet.h>
-#include <ctype.h>
 #include <errno.h>
 #include <limits.h>
-#include <production/files.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-
-#include "authfile/authfile.h"
-#include "base/address.h"
-#include "base/text.h"
-#include "cli/commands/backup/backup.h"
-
-#include "replica/replica.h"
-
-#define LOCAL_BACKUPS "/var/lib/cofre/backups"
-
-enum { BCRYPT_COST = 10, HOST_SIZE_MAX = 240 };
-
-struct init_hosts {
-    const char *list[MEMBERS_MAX];
-    size_t count;
-};
-
-/* operator/hosts lists both sites, and operator/standbys the second one. */
-struct init_sites {
-    struct init_hosts all, main, standbys;
-};
 
 /* ---- the hosts ---- */
-
-static size_t init_find_host(const struct init_hosts *h, const char *host)
-{
-    size_t i = 0;
-    while (i < h->count && !address_host_equal(h->list[i], host)) {
-        i++;
-    }
-    return i;
-}
-
-static bool init_has_host(const struct init_hosts *h, const char *host)
-{
-    return init_find_host(h, host) < h->count;
-}
-
-/* A host also names a directory, and appears in files that a shell reads. */
-static bool init_is_host(const char *host)
-{
-    struct in6_addr address;
-    size_t size = strlen(host);
-    if (strchr(host, ':') || strspn(host, "0123456789.") == size) {
-        return inet_pton(strchr(host, ':') ? AF_INET6 : AF_INET, host,
-                         &address) == 1 &&
-               !address_host_is_any(host);
-    }
-    for (size_t i = 0; i < size; i++) {
-        if (!isalnum((unsigned char)host[i]) &&
-            (i == 0 || !strchr(".-_", host[i]))) {
-            return false;
-        }
-    }
-    return size <= HOST_SIZE_MAX && strcasecmp(host, INIT_OPERATOR) != 0;
-}
-
-static void init_add_hosts(struct arena *a, struct init_hosts *h,
-                           const char *text)
-{
-    char *rest = arena_strdup(a, text);
-    for (const char *host; (host = strsep(&rest, ", \n[]"));) {
-        if (!*host || init_has_host(h, host)) {
-            continue;
-        }
-        if (!init_is_host(host)) {
-            cli_exit(CLI_EXIT_BAD_ARGS,
-                     "%s is not a valid host; use an IP address or a host "
-                     "name, without a port",
-                     cli_quoted(a, slice_str(host)));
-        }
-        if (h->count == MEMBERS_MAX) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "too many hosts (the maximum is %d)",
-                     MEMBERS_MAX);
-        }
-        h->list[h->count++] = host;
-    }
-}
-
-static const char *init_join_hosts(struct arena *a, const struct init_hosts *h,
-                                   const char *separator, bool as_urls)
-{
-    const char *all = "";
-    for (size_t i = 0; i < h->count; i++) {
-        const char *one = h->list[i];
-        if (as_urls) {
-            one = arena_printf(
-                a, strchr(one, ':') ? "https://[%s]:2379" : "https://%s:2379",
-                one);
-        }
-        all = arena_printf(a, "%s%s%s", all, i ? separator : "", one);
-    }
-    return all;
-}
 
 /* Also gives the removed hosts the spelling that their directories have. */
 static void init_subtract_hosts(const struct init *c, struct init_hosts *h,
@@ -189,137 +93,6 @@ static void init_arrange_sites(const struct init *c, struct init_sites *s,
     }
 }
 
-/* ---- the operator's directory ---- */
-
-static char *init_hash(struct arena *a, const char *password)
-{
-    char *hash = arena_alloc(a, AUTH_HASH_SIZE);
-    if (auth_hash_password(password, BCRYPT_COST, hash) != 0) {
-        cli_exit(CLI_EXIT_ERROR, "cannot hash a password");
-    }
-    return hash;
-}
-
-/* The operator may edit these files, and may move the backup key elsewhere. */
-static void init_create_missing(const struct init *c)
-{
-    if (!init_has(c, INIT_OPERATOR, "users.yaml")) {
-        if (!init_has(c, INIT_OPERATOR, "root.password")) {
-            init_printf(c, INIT_OPERATOR, "root.password", "%s\n",
-                        cli_random_password(c->arena));
-        }
-        init_write(
-            c, INIT_OPERATOR, "users.yaml",
-            slice_str("users:\n  root:\n    password-file: root.password\n"));
-    }
-    if (!init_has(c, INIT_OPERATOR, "id")) {
-        init_printf(c, INIT_OPERATOR, "id", "%s\n",
-                    cli_random_password(c->arena));
-    }
-    if (!init_has(c, INIT_OPERATOR, "backup.pub")) {
-        init_printf(c, INIT_OPERATOR, "backup.pub", "%s\n",
-                    backup_generate_key(
-                        c->x, init_path(c, INIT_OPERATOR, "backup.key")));
-    }
-    if (!init_has(c, INIT_OPERATOR, "settings.env")) {
-        init_write(c, INIT_OPERATOR, "settings.env",
-                   slice_str(production_settings_env));
-    }
-}
-
-/* The hosts get hashes instead of passwords. */
-static void init_read_users(const struct init *c, struct buf *out)
-{
-    const char *path = init_path(c, INIT_OPERATOR, "users.yaml");
-    struct authfile file;
-    if (authfile_load(c->arena, path, &file, out) != 0) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s: %s", path, buf_text(out));
-    }
-    if (!authfile_find_user(&file, AUTH_ROOT)) {
-        cli_exit(CLI_EXIT_INVALID_INPUT, "%s must declare the user root", path);
-    }
-    for (size_t i = 0; i < file.user_count; i++) {
-        struct authfile_user *u = &file.users[i];
-        if (u->login == AUTHFILE_UNCHANGED) {
-            cli_exit(CLI_EXIT_INVALID_INPUT,
-                     "%s: line %zu: a new cluster needs a password setting for "
-                     "every user",
-                     path, u->name.line);
-        }
-        if (u->login == AUTHFILE_PASSWORD) {
-            u->login = AUTHFILE_HASH;
-            u->secret = init_hash(c->arena, u->secret);
-        }
-    }
-    authfile_write(&file, out);
-}
-
-static void init_write_context(const struct init *c, const struct init_hosts *h)
-{
-    static const char *const files[][2] = {
-        {"cacert", "trusted.pem"}, {"cert", "root.pem"}, {"key", "root.key"}};
-    struct buf text = BUF_INIT(SIZE_MAX);
-    buf_printf(
-        &text,
-        "current: cluster\ncontexts:\n  cluster:\n    endpoints: \"%s\"\n",
-        init_join_hosts(c->arena, h, ",", true));
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-        buf_printf(&text, "    %s: ", files[i][0]);
-        text_json_string(&text,
-                         slice_str(init_path(c, INIT_OPERATOR, files[i][1])));
-        buf_append_byte(&text, '\n');
-    }
-    init_write(c, INIT_OPERATOR, "context.yaml", buf_slice(&text));
-    buf_release(&text);
-}
-
-/* ---- a host's directory ---- */
-
-/* One job writes to a shared destination. Without one, each host keeps its own
- * backups. */
-static void init_write_settings(const struct init *c,
-                                const struct init_sites *s, const char *host,
-                                const char *settings)
-{
-    const char *shared = init_read_text(c, "backup-to");
-    const char *hosts = init_join_hosts(c->arena, &s->main, ",", false);
-    if (init_has_host(&s->standbys, host)) {
-        hosts = arena_printf(
-            c->arena, "%s\nCOFRE_STANDBY_OF=%s",
-            init_join_hosts(c->arena, &s->standbys, ",", false), hosts);
-    }
-    init_printf(c, host, "cofre.env",
-                "%s"
-                "HostIP=%s\n"
-                "COFRE_HOSTS=%s\n"
-                "COMPOSE_PROFILES=%s\n"
-                "BACKUP_TO='%s'\n"
-                "BACKUP_VOLUME='%s'\n"
-                "\n%s\n",
-                production_cofre_env, host, hosts,
-                init_find_host(&s->main, host) == 0 || !*shared ? "backup" : "",
-                *shared ? shared : LOCAL_BACKUPS,
-                *shared == '/' ? shared : LOCAL_BACKUPS, settings);
-}
-
-static void init_write_host(const struct init *c, const char *host,
-                            struct slice users)
-{
-    static const char *const copies[] = {"trusted.pem", CLI_CERT_CRL,
-                                         "trust.log", "backup.pub"};
-    init_printf(c, host, "id", "%s %s\n", init_read_text(c, "id"), host);
-    for (size_t i = 0; i < sizeof copies / sizeof *copies; i++) {
-        init_write(c, host, copies[i], init_read(c, INIT_OPERATOR, copies[i]));
-    }
-    init_write(c, host, "users.yaml", users);
-    init_write(c, host, "compose.yml", slice_str(production_compose_yml));
-    init_write(c, host, "manage", slice_str(production_manage_sh));
-    if (chmod(init_path(c, host, "manage"), 0700) != 0) {
-        cli_exit(CLI_EXIT_IO, "%s: %s", init_path(c, host, "manage"),
-                 strerror(errno));
-    }
-}
-
 /* ---- the command ---- */
 
 static void init_print_summary(const struct init *c, const struct init_sites *s,
@@ -334,7 +107,7 @@ static void init_print_summary(const struct init *c, const struct init_sites *s,
                init_join_hosts(c->arena, &s->standbys, ", ", false));
     }
     if (*backups) {
-        printf("%s writes backups to %s.\n", h->list[0], backups);
+        printf("The hosts write backups to %s.\n", backups);
     } else {
         puts("Warning: each host keeps backups on its own disk; use --backup "
              "to store them elsewhere.");
@@ -352,19 +125,23 @@ static void init_run(struct cli *x, int argc, char **argv)
     struct init c = {x, &x->flags.arena, pflag_text(&x->flags, "dir")};
     struct init_sites sites = {0};
     struct init_hosts *hosts = &sites.all, removed = {0};
-    struct buf users = BUF_INIT(SIZE_MAX);
     const char *backups = pflag_text(&x->flags, "backup");
     char root[PATH_MAX];
     cli_begin_local(x, CLI_TEXT_ONLY);
     if (!*c.root) {
         cli_refuse_usage(x, "--dir is empty");
     }
-    if (pflag_given(&x->flags, "backup") &&
-        ((*backups != '/' && strncmp(backups, "s3://", 5) != 0) ||
-         strpbrk(backups, "'\\\r\n"))) {
+    if (pflag_given(&x->flags, "backup") && !init_is_destination(backups)) {
         cli_exit(CLI_EXIT_BAD_ARGS,
                  "--backup must be s3://BUCKET/PREFIX or an absolute path, "
                  "without quotes or backslashes");
+    }
+    if (init_has(&c, INIT_OPERATOR, INIT_MANAGED)) {
+        cli_exit(
+            CLI_EXIT_BAD_ARGS,
+            "a cluster.yaml describes %s, and init would drop its settings; "
+            "use \"cluster apply\", or delete %s to return to init",
+            c.root, init_path(&c, INIT_OPERATOR, INIT_MANAGED));
     }
     init_add_hosts(c.arena, hosts, init_read_text(&c, "hosts"));
     bool is_new = hosts->count == 0;
@@ -380,39 +157,9 @@ static void init_run(struct cli *x, int argc, char **argv)
         cli_exit(CLI_EXIT_IO, "%s: %s", c.root, strerror(errno));
     }
     c.root = root;
-    init_create_missing(&c);
-    init_read_users(&c, &users);
-    const char *settings = init_read_settings(&c);
-    init_open_ca(&c, pflag_text(&x->flags, "rotate-ca"));
-    if (*backups) {
-        init_printf(&c, INIT_OPERATOR, "backup-to", "%s\n", backups);
-    }
-    for (size_t i = 0; i < removed.count; i++) {
-        init_revoke(&c, removed.list[i]);
-        init_retire(&c, arena_printf(c.arena, "%s/%s", root, removed.list[i]));
-    }
-    /* This may revoke certificates, so it precedes the copies of the list. */
-    init_issue(&c, INIT_OPERATOR);
-    for (size_t i = 0; i < hosts->count; i++) {
-        init_make_directory(
-            arena_printf(c.arena, "%s/%s", root, hosts->list[i]));
-        init_issue(&c, hosts->list[i]);
-    }
-    init_log_trust(&c);
-    for (size_t i = 0; i < hosts->count; i++) {
-        init_write_host(&c, hosts->list[i], buf_slice(&users));
-        init_write_settings(&c, &sites, hosts->list[i], settings);
-    }
-    /* This is written first, so that a new standby is never taken for a voter.
-     */
-    init_printf(&c, INIT_OPERATOR, "standbys", "%s\n",
-                init_join_hosts(c.arena, &sites.standbys, "\n", false));
-    init_printf(&c, INIT_OPERATOR, "hosts", "%s\n",
-                init_join_hosts(c.arena, hosts, "\n", false));
-    init_write_context(&c, &sites.main);
+    init_write_all(&c, &sites, &removed, backups,
+                   pflag_text(&x->flags, "rotate-ca"));
     init_print_summary(&c, &sites, is_new);
-    pki_free(c.ca);
-    buf_release(&users);
 }
 
 const struct cli_command cli_init = {

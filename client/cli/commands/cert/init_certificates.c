@@ -19,7 +19,7 @@
 #include "base/text.h"
 #include "init.h"
 
-enum { RENEW_WITHIN_S = 180 * 24 * 3600 };
+enum { RENEWAL_GAIN_S = 24 * 3600 };
 
 /* The last step that was taken. */
 enum { FINISHED, TRUSTING, SIGNING, STEPS };
@@ -38,6 +38,7 @@ static void init_make_pair(struct pki_request r, const struct pki_pair *ca,
     }
     r.key = key;
     int err = pki_make(&r, ca, &made, &why);
+    err = err || !ca ? err : pki_check_issued(made, ca, r.uses, &why);
     err = err ? err : pki_save(made, cert_path, key ? NULL : key_path, &why);
     if (err) {
         cli_cert_fail(err, &why);
@@ -54,15 +55,48 @@ static const char *init_ca_name(const struct init *c, uint64_t number,
     return arena_printf(c->arena, "ca-%" PRIu64 ".%s", number, suffix);
 }
 
+struct pki_pair *init_read_own_ca(struct cli *x)
+{
+    if (!*pflag_text(&x->flags, "ca")) {
+        if (pflag_given(&x->flags, "ca") || pflag_given(&x->flags, "ca-key")) {
+            cli_refuse_usage(x, "--ca must name a certificate file");
+        }
+        return NULL;
+    }
+    struct pki_pair *ca = cli_cert_ca(x, ".");
+    if (pki_seconds_left(ca) <= 0) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "%s has expired",
+                 pflag_text(&x->flags, "ca"));
+    }
+    return ca;
+}
+
 static void init_make_ca(const struct init *c, uint64_t number)
 {
+    const char *cert =
+        init_path(c, INIT_OPERATOR, init_ca_name(c, number, "pem"));
+    const char *key =
+        init_path(c, INIT_OPERATOR, init_ca_name(c, number, "key"));
+    if (c->own_ca) {
+        struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
+        int err = pki_save(c->own_ca, cert, key, &why);
+        if (err) {
+            cli_cert_fail(err, &why);
+        }
+        return;
+    }
     const struct pki_request r = {
         .common_name = arena_printf(c->arena, "cofre CA %" PRIu64, number),
         .days = CLI_CERT_CA_DAYS,
         .uses = PKI_FOR_SIGNING};
-    init_make_pair(r, NULL,
-                   init_path(c, INIT_OPERATOR, init_ca_name(c, number, "pem")),
-                   init_path(c, INIT_OPERATOR, init_ca_name(c, number, "key")));
+    init_make_pair(r, NULL, cert, key);
+}
+
+bool init_has_taken_step(const struct init *c, const char *rotation_step)
+{
+    uint64_t count = 0;
+    return text_parse_u64(init_read_text(c, "ca.state"), 10, &count) == 0 &&
+           strcmp(rotation_step, step_names[count % STEPS]) == 0;
 }
 
 /* Returns the number of steps, including this one. Repeating the last step
@@ -80,12 +114,15 @@ static uint64_t init_rotate(const struct init *c, const char *step)
     if (*step && strcmp(step, step_names[count % STEPS]) != 0) {
         count++;
         if (strcmp(step, step_names[count % STEPS]) != 0) {
-            cli_exit(CLI_EXIT_BAD_ARGS, "the next step is --rotate-ca %s",
-                     step_names[count % STEPS]);
+            cli_exit(CLI_EXIT_BAD_ARGS, "the next step is %srotate-ca %s",
+                     c->declared ? "" : "--", step_names[count % STEPS]);
         }
         if (count % STEPS == TRUSTING) {
             init_make_ca(c, count / STEPS + 2);
         }
+    } else if (*step && c->own_ca && count % STEPS == TRUSTING) {
+        init_make_ca(c,
+                     count / STEPS + 2); /* the other one has signed nothing */
     }
     init_printf(c, INIT_OPERATOR, "ca.state", "%" PRIu64 "\n", count);
     return count;
@@ -132,19 +169,29 @@ void init_open_ca(struct init *c, const char *rotation_step)
         cli_cert_fail(err, &why);
     }
     for (uint64_t i = oldest; i <= newest; i++) {
-        buf_append_slice(
-            &trusted, init_read(c, INIT_OPERATOR, init_ca_name(c, i, "pem")));
+        /* The issuers of an intermediate could certify anyone as root. */
+        struct pki_pair *ca = cli_cert_read(
+            init_path(c, INIT_OPERATOR, init_ca_name(c, i, "pem")));
+        if (!pki_has_cert(ca)) {
+            cli_exit(CLI_EXIT_INVALID_INPUT, "%s has no certificate",
+                     init_ca_name(c, i, "pem"));
+        }
+        pki_append_certificate(ca, &trusted);
+        pki_free(ca);
     }
     init_write(c, INIT_OPERATOR, "trusted.pem", buf_slice(&trusted));
     buf_release(&trusted);
-    if (oldest != newest) {
+    if (oldest != newest && c->declared && !c->is_repeated) {
+        printf("The CA is being rotated; the last step was rotate-ca %s.\n",
+               step_names[count % STEPS]);
+    } else if (oldest != newest && !c->declared) {
         printf("The CA is being rotated. Install this step on all hosts before "
                "--rotate-ca %s.\n",
                step_names[(count + 1) % STEPS]);
     }
 }
 
-void init_log_trust(const struct init *c)
+void init_log_trust(const struct init *c, const char *digest)
 {
     struct slice cas = init_read(c, INIT_OPERATOR, "trusted.pem"),
                  revoked = init_read(c, INIT_OPERATOR, CLI_CERT_CRL);
@@ -153,47 +200,49 @@ void init_log_trust(const struct init *c)
                                     init_read_text(c, "ca.state"),
                                     crc32c(0, cas.data, cas.size),
                                     crc32c(0, revoked.data, revoked.size));
+    line = digest ? arena_printf(c->arena, "%s %s", line, digest) : line;
     if (!slice_ends(slice_str(log), slice_str(line))) {
-        init_printf(c, INIT_OPERATOR, "trust.log", "%s%s%s\n", log,
-                    *log ? "\n" : "", line);
+        /* A state that returns gets a line of its own. */
+        const char *offset =
+            digest ? arena_printf(c->arena, "%zu ", strlen(log)) : "";
+        init_printf(c, INIT_OPERATOR, "trust.log", "%s%s%s%s\n", log,
+                    *log ? "\n" : "", offset, line);
     }
 }
 
-/* ---- hosts and root ---- */
+/* ---- any certificate ---- */
 
-static const char *init_issued_name(const struct init *c, const char *owner)
+static void init_record_issued(const struct init *c,
+                               const struct init_identity *who)
 {
-    return arena_printf(c->arena, "issued/%s", owner);
-}
-
-static void init_record_issued(const struct init *c, const char *owner,
-                               struct slice cert)
-{
-    const char *name = init_issued_name(c, owner);
-    const char *all = arena_printf(c->arena, "%s\n", init_read_text(c, name));
-
+    const struct slice cert = init_read(c, ".", who->cert);
+    const char *all =
+        arena_printf(c->arena, "%s\n", init_read_text(c, who->issued));
     if (!memmem(all, strlen(all), cert.data, cert.size)) {
-        init_make_directory(init_path(c, INIT_OPERATOR, "issued"));
-        init_printf(c, INIT_OPERATOR, name, "%s%.*s", all, (int)cert.size,
-                    cert.data);
+        init_make_directory(
+            cli_directory_of(c->x, init_path(c, INIT_OPERATOR, who->issued)));
+        init_printf(c, INIT_OPERATOR, who->issued, "%s%.*s", all,
+                    (int)cert.size, cert.data);
     }
 }
 
 /* A certificate is public, so a leaked key would work again with a renewed one.
  * A revocation and a new CA therefore retire the key. */
-static bool init_needs_certificate(const struct init *c, const char *owner,
-                                   const char *cert_path, const char *key_path)
+static bool init_needs_certificate(const struct init *c,
+                                   const struct init_identity *who)
 {
     struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
     struct pki_pair *p = NULL;
+    const char *key_path = init_path(c, ".", who->key);
     bool is_revoked = false,
-         is_readable = pki_read_both(cert_path, key_path, &p, &why) == 0;
+         is_readable = pki_read_both(init_path(c, ".", who->cert), key_path, &p,
+                                     &why) == 0;
     if (is_readable && pki_is_revoked(init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
                                       p, &is_revoked, &why) != 0) {
         cli_cert_fail(ERR_INVALID, &why);
     }
     if (is_revoked) {
-        init_revoke(c, owner);
+        init_revoke_identity(c, who);
     }
     bool keeps_key = is_readable && !is_revoked && pki_is_signed_by(p, c->ca);
     if (!keeps_key) {
@@ -201,77 +250,162 @@ static bool init_needs_certificate(const struct init *c, const char *owner,
     }
     if (keeps_key) {
         /* The operator may have issued it, and a removal must revoke it too. */
-        init_record_issued(c, owner, init_read(c, owner, basename(cert_path)));
+        init_record_issued(c, who);
     }
-    bool is_due = !keeps_key || pki_seconds_left(p) < RENEW_WITHIN_S;
+    /* No certificate outlasts its CA, so a renewal may gain nothing. */
+    bool is_due = !keeps_key || (pki_seconds_left(p) < INIT_RENEW_WITHIN_S &&
+                                 pki_seconds_left(p) + RENEWAL_GAIN_S <
+                                     pki_seconds_left(c->ca));
     pki_free(p);
     buf_release(&why);
     return is_due;
 }
 
-/* Sets the hosts of `r` to those of the current certificate, to which the
- * operator may have added some, and those that every member needs. Returns
- * whether it lacks one of the latter. */
-static bool init_choose_hosts(const struct init *c, const char *owner,
-                              const char *cert_path, struct pki_request *r)
+bool init_issue_identity(const struct init *c, const struct init_identity *who,
+                         struct pki_request r, bool is_forced)
 {
-    const char *const needed[] = {owner, INIT_MEMBER_NAME, "localhost",
-                                  "127.0.0.1", "::1"};
-    const size_t needed_count = sizeof needed / sizeof *needed;
+    bool is_due = init_needs_certificate(c, who) || is_forced;
+    if (is_due) {
+        init_make_pair(r, c->ca, init_path(c, ".", who->cert),
+                       init_path(c, ".", who->key));
+        printf("%s a certificate for %s.\n",
+               c->is_dry ? "Would issue" : "Issued", who->label);
+    }
+    init_record_issued(c, who);
+    return is_due;
+}
+
+void init_revoke_identity(const struct init *c, const struct init_identity *who)
+{
+    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
+    int err = pki_revoke(init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
+                         init_path(c, INIT_OPERATOR, who->issued), c->ca, &why);
+    if (err) {
+        cli_cert_fail(err, &why);
+    }
+    printf("%s the certificates of %s.\n",
+           c->is_dry ? "Would revoke" : "Revoked", who->label);
+}
+
+/* ---- hosts and root ---- */
+
+static struct init_identity init_identity_of(const struct init *c,
+                                             const char *owner)
+{
+    bool is_host = strcmp(owner, INIT_OPERATOR) != 0;
+    const char *stem =
+        arena_printf(c->arena, "%s/%s", owner, is_host ? "node" : "root");
+    return (struct init_identity){is_host ? owner : "root",
+                                  arena_printf(c->arena, "%s.pem", stem),
+                                  arena_printf(c->arena, "%s.key", stem),
+                                  arena_printf(c->arena, "issued/%s", owner)};
+}
+
+static struct init_names init_present_names(const struct init *c,
+                                            const char *host)
+{
     struct buf why = BUF_INIT(CLI_CERT_WHY_MAX), list = BUF_INIT(SIZE_MAX);
     struct pki_pair *p = NULL;
-    if (pki_read(cert_path, &p, &why) == 0 && pki_has_cert(p)) {
+    if (pki_read(init_path(c, host, "node.pem"), &p, &why) == 0 &&
+        pki_has_cert(p)) {
         pki_list_hosts(p, &list);
     }
-    const char **hosts =
-        arena_alloc(c->arena, (list.size + needed_count) * sizeof *hosts);
-    uint32_t count = 0;
-    for (char *rest = arena_strdup(c->arena, buf_text(&list)); *rest;) {
-        hosts[count++] = strsep(&rest, "\n");
-    }
-    uint32_t present = count;
-    for (size_t i = 0; i < needed_count; i++) {
-        bool has = false;
-        for (uint32_t k = 0; k < count; k++) {
-            has |= address_host_equal(hosts[k], needed[i]);
-        }
-        if (!has) {
-            hosts[count++] = needed[i];
-        }
-    }
-    r->hosts = hosts;
-    r->host_count = count;
+    const struct init_names names = init_split_lines(c->arena, buf_text(&list));
     pki_free(p);
     buf_release(&list);
     buf_release(&why);
-    return count > present;
+    return names;
 }
 
+static struct init_names init_member_names(const struct init *c,
+                                           const char *host)
+{
+    return init_split_lines(c->arena,
+                            arena_printf(c->arena,
+                                         "%s\n" INIT_MEMBER_NAME
+                                         "\nlocalhost\n127.0.0.1\n::1",
+                                         host));
+}
+
+/* Returns `first`, followed by the names of `second` that it lacks. */
+static struct init_names init_unite(const struct init *c,
+                                    struct init_names first,
+                                    struct init_names second)
+{
+    struct init_names all = {arena_alloc(
+        c->arena, (first.count + second.count + 1) * sizeof(char *))};
+    for (size_t i = 0; i < first.count + second.count; i++) {
+        const char *name =
+            i < first.count ? first.list[i] : second.list[i - first.count];
+        bool has = false;
+        for (size_t k = 0; k < all.count && i >= first.count; k++) {
+            has |= address_host_equal(all.list[k], name);
+        }
+        if (!has) {
+            all.list[all.count++] = name;
+        }
+    }
+    return all;
+}
+
+void init_try_own_ca(const struct init *c, const struct init_hosts *hosts,
+                     struct init_names names)
+{
+    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
+    for (size_t i = 0; c->own_ca && i < hosts->count; i++) {
+        const struct init_names all =
+            init_unite(c, init_member_names(c, hosts->list[i]), names);
+        const struct pki_request r = {.common_name = INIT_MEMBER_NAME,
+                                      .hosts = all.list,
+                                      .host_count = (uint32_t)all.count,
+                                      .days = CLI_CERT_DAYS,
+                                      .uses =
+                                          PKI_FOR_SERVERS | PKI_FOR_CLIENTS};
+        struct pki_pair *p = NULL;
+        if (pki_make(&r, c->own_ca, &p, &why) != 0 ||
+            pki_check_issued(p, c->own_ca, r.uses, &why) != 0) {
+            cli_exit(CLI_EXIT_INVALID_INPUT, "--ca cannot certify %s: %s",
+                     hosts->list[i], buf_text(&why));
+        }
+        pki_free(p);
+    }
+}
+
+struct init_names init_extra_names(const struct init *c, const char *host)
+{
+    const struct init_names needed = init_member_names(c, host),
+                            all = init_unite(c, needed,
+                                             init_present_names(c, host));
+    return (struct init_names){all.list + needed.count,
+                               all.count - needed.count};
+}
+
+/* Without cluster.yaml, a certificate keeps the names that it has. */
 void init_issue(const struct init *c, const char *owner)
 {
-    bool is_host = strcmp(owner, INIT_OPERATOR) != 0;
-    struct pki_request r = {.common_name = is_host ? INIT_MEMBER_NAME : "root",
-                            .days = CLI_CERT_DAYS,
-                            .uses = PKI_FOR_CLIENTS |
-                                    (is_host ? PKI_FOR_SERVERS : 0)};
-    const char *cert = init_path(c, owner, is_host ? "node.pem" : "root.pem");
-    const char *key = init_path(c, owner, is_host ? "node.key" : "root.key");
-    bool lacks_host = is_host && init_choose_hosts(c, owner, cert, &r);
-    if (init_needs_certificate(c, owner, cert, key) || lacks_host) {
-        init_make_pair(r, c->ca, cert, key);
-        printf("Issued a certificate for %s.\n", is_host ? owner : "root");
+    const struct init_identity who = init_identity_of(c, owner);
+    struct pki_request r = {
+        .common_name = "root", .days = CLI_CERT_DAYS, .uses = PKI_FOR_CLIENTS};
+    bool has_other_names = false;
+    if (strcmp(owner, INIT_OPERATOR) != 0) {
+        const struct init_names present = init_present_names(c, owner),
+                                needed = init_member_names(c, owner);
+        const struct init_names wanted =
+            c->declared ? init_unite(c, needed, c->declared->names)
+                        : init_unite(c, present, needed);
+        has_other_names =
+            init_unite(c, present, wanted).count > present.count ||
+            init_unite(c, wanted, present).count > wanted.count;
+        r.common_name = INIT_MEMBER_NAME;
+        r.uses |= PKI_FOR_SERVERS;
+        r.hosts = wanted.list;
+        r.host_count = (uint32_t)wanted.count;
     }
-    init_record_issued(c, owner, init_read(c, owner, basename(cert)));
+    init_issue_identity(c, &who, r, has_other_names);
 }
 
 void init_revoke(const struct init *c, const char *owner)
 {
-    struct buf why = BUF_INIT(CLI_CERT_WHY_MAX);
-    int err = pki_revoke(
-        init_path(c, INIT_OPERATOR, CLI_CERT_CRL),
-        init_path(c, INIT_OPERATOR, init_issued_name(c, owner)), c->ca, &why);
-    if (err) {
-        cli_cert_fail(err, &why);
-    }
-    printf("Revoked the certificates of %s.\n", owner);
+    const struct init_identity who = init_identity_of(c, owner);
+    init_revoke_identity(c, &who);
 }

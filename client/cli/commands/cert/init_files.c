@@ -1,7 +1,9 @@
 /* The files of init, which only their owner can read. */
 #include <errno.h>
+#include <openssl/sha.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -82,7 +84,13 @@ void init_write(const struct init *c, const char *owner, const char *name,
                 struct slice bytes)
 {
     const char *path = init_path(c, owner, name);
-    int number = file_put(path, bytes);
+    struct stat status;
+    struct buf old = BUF_INIT(FILE_BYTES_MAX);
+    bool is_current =
+        file_read(path, &old) == 0 && slice_eq(buf_slice(&old), bytes) &&
+        stat(path, &status) == 0 && !(status.st_mode & (S_IRWXG | S_IRWXO));
+    buf_release(&old);
+    int number = is_current ? 0 : file_put(path, bytes);
     if (number) {
         cli_exit(CLI_EXIT_IO, "cannot write %s: %s", path, strerror(number));
     }
@@ -98,4 +106,13 @@ void init_printf(const struct init *c, const char *owner, const char *name,
     va_end(args);
     init_write(c, owner, name, slice_str(text));
     free(text);
+}
+
+const char *init_digest(struct arena *a, struct slice bytes)
+{
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+    char *text = arena_zalloc(a, 2 * sizeof sum + 1);
+    SHA256(bytes.data, bytes.size, sum);
+    text_hex(sum, sizeof sum, text);
+    return text;
 }

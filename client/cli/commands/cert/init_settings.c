@@ -1,6 +1,8 @@
 /* Reads the operator's settings.env. */
+#include <ctype.h>
 #include <stdio.h>
 
+#include "config/config.h"
 #include "init.h"
 
 #define BLANKS " \t"
@@ -29,25 +31,47 @@ static char *init_skip_quoted(char *at)
     return *at ? at + 1 : NULL;
 }
 
-/* The node reports unknown variables of its own, but the backup job gets its
- * settings as flags, and never sees a misspelled one. */
+static bool init_is_flag(struct slice variable)
+{
+    char flag[128] = "";
+    for (size_t i = 0; i < variable.size && i < sizeof flag - 1; i++) {
+        flag[i] =
+            variable.data[i] == '_' ? '-' : (char)tolower(variable.data[i]);
+    }
+    return config_find_flag(flag + strlen("etcd-")) != NULL;
+}
+
 static bool init_is_unknown(struct slice name)
 {
     static const char *const known[] = {
         "BACKUP_COMPRESS", "BACKUP_ENCRYPT_TO", "BACKUP_EVERY",
         "BACKUP_FOLLOW",   "BACKUP_KEEP",       "BACKUP_METRICS_PORT",
         "BACKUP_PROVE",    "BACKUP_TO",         "BACKUP_VOLUME",
+        "BACKUP_LOCK",
     };
-    bool is_unknown = slice_starts(name, slice_str("BACKUP_"));
+    bool is_unknown =
+        slice_starts(name, slice_str("BACKUP_")) ||
+        (slice_starts(name, slice_str("ETCD_")) && !init_is_flag(name));
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         is_unknown &= !slice_eq_str(name, known[i]);
     }
     return is_unknown;
 }
 
+/* `init` has always accepted such a file. */
+static void init_object(const struct init *c, size_t line, const char *reason)
+{
+    if (c->declared) {
+        cli_exit(CLI_EXIT_INVALID_INPUT, "operator/settings.env: line %zu: %s",
+                 line, reason);
+    }
+    printf("Warning: settings.env: line %zu: %s\n", line, reason);
+}
+
 /* Appends the setting at `at` without its comment, which systemd would take for
  * a part of the value. Returns the end of its last line. */
-static char *init_copy_setting(char *at, size_t line, struct buf *out)
+static char *init_copy_setting(const struct init *c, char *at, size_t line,
+                               struct buf *out)
 {
     int name_size = (int)strspn(at, NAME_CHARACTERS);
     char *value = at + name_size + strspn(at + name_size, BLANKS);
@@ -55,14 +79,14 @@ static char *init_copy_setting(char *at, size_t line, struct buf *out)
         value += 1 + strspn(value + 1, BLANKS);
     }
     if (init_is_unknown(slice_of(at, (size_t)name_size))) {
-        printf("Warning: settings.env: line %zu: unknown setting %.*s\n", line,
-               name_size, at);
+        init_object(
+            c, line,
+            arena_printf(c->arena, "unknown setting %.*s", name_size, at));
     }
     char *kept =
         *value == '"' || *value == '\'' ? init_skip_quoted(value) : value;
     if (kept == NULL) {
-        printf("Warning: settings.env: line %zu: a quote is not closed\n",
-               line);
+        init_object(c, line, "a quote is not closed");
         kept = value;
     }
     char *end = kept + strcspn(kept, "\n");
@@ -88,7 +112,7 @@ const char *init_read_settings(const struct init *c)
             end = at + strcspn(at, "\n");
             buf_append(&out, at, (size_t)(end - at));
         } else {
-            end = init_copy_setting(at, line, &out);
+            end = init_copy_setting(c, at, line, &out);
         }
         if (*end) {
             buf_append_byte(&out, *end++);

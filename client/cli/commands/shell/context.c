@@ -19,6 +19,7 @@
 
 #define CURRENT "current"
 #define CONTEXTS "contexts/"
+#define HOST_CONTEXTS "/etc/cofre/context.yaml"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
 
@@ -79,7 +80,9 @@ static const char *context_of_key(struct contexts *c, struct slice key)
     return NULL;
 }
 
-static struct contexts context_load(struct cli *x)
+/* With `uses_host`, the file of `manage install` stands in for a missing one.
+ */
+static struct contexts context_load_from(struct cli *x, bool uses_host)
 {
     const char *directory = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
     struct contexts c = {.arena = &x->flags.arena};
@@ -92,6 +95,11 @@ static struct contexts context_load(struct cli *x)
         c.path = arena_printf(c.arena, "%s/cofre/contexts.yaml", directory);
     } else if (home && *home) {
         c.path = arena_printf(c.arena, "%s/.config/cofre/contexts.yaml", home);
+    }
+    if (uses_host && !(file && *file) &&
+        !(c.path && access(c.path, F_OK) == 0) &&
+        access(HOST_CONTEXTS, R_OK) == 0) {
+        c.path = HOST_CONTEXTS;
     }
     /* After `su`, HOME may be a directory that this user cannot enter. */
     if (!c.path || stat(c.path, &st) != 0 || st.st_size == 0) {
@@ -124,6 +132,11 @@ static struct contexts context_load(struct cli *x)
         }
     }
     return c;
+}
+
+static struct contexts context_load(struct cli *x)
+{
+    return context_load_from(x, false);
 }
 
 static const char *context_key(struct contexts *c, const char *name,
@@ -218,7 +231,8 @@ void cli_context_apply(struct cli *x)
     if (!is_named && x->command->parent == &cli_host) {
         return; /* `host leave` must not remove a member of another cluster */
     }
-    struct contexts c = context_load(x);
+    struct contexts c =
+        context_load_from(x, !is_named && !is_set[GROUP_CERTIFICATE]);
     name = is_named ? name : context_get(&c, CURRENT);
     if (*name) {
         context_require(&c, name);
