@@ -86,7 +86,7 @@ FILES_PER_CORE_MIN=2 FILES_PER_CORE_MAX=6 SPARE_PERCENT=20
 cores=$(nproc)
 
 # The longest files start first, so that all end at about the same time.
-LONGEST=(checkout/{systems,release} hosts/{production,hostip_guides,hostip_clients} containers/heal
+LONGEST=(checkout/{systems,release} hosts/{production,production_faults,production_sites,hostip_guides,hostip_clients} containers/heal
     compatibility/mixed cluster/branches chart/pods takeover/basic standby/{members,guide}
     containers/{service,walkthrough,profiles,compose_tls,compose,image} hosts/{operations,separate,package}
     cluster/{left_behind,members,catchup,recover,history,findings,restores,slow} witness/{faults,storages,pair}

@@ -1,8 +1,43 @@
-# Five hosts, an S3 server and a workstation for hosts/production.bats, and the checks after each step.
+# Five hosts, an S3 server and a workstation for hosts/production*.bats, and the checks after each step.
 
 export WAIT_PAUSE_S=0.5
 
 # ---- hosts
+
+prepare_ssh() {
+    local program
+    ssh-keygen -q -t ed25519 -N '' -f "$DIR/ssh-test/key"
+    cp "$BUILD/proxies/usr/sbin/sshd" "$DIR/ssh-test"
+    printf '%s\n' 'HostKey /etc/ssh-test/key' 'AuthorizedKeysFile /etc/ssh-test/key.pub' 'PidFile none' \
+        'KexAlgorithms curve25519-sha256' >"$DIR/ssh-test/config"
+    # Newer versions consist of several programs.
+    for program in Session Auth; do
+        ! cp "$BUILD/proxies/usr/lib/openssh/sshd-${program,}" "$DIR/ssh-test" 2>/dev/null ||
+            echo "Sshd${program}Path /etc/ssh-test/sshd-${program,}" >>"$DIR/ssh-test/config"
+    done
+    echo "* $(<"$DIR/ssh-test/key.pub")" >"$DIR/known_hosts"
+    printf '%s\n' "IdentityFile $DIR/ssh-test/key" "UserKnownHostsFile $DIR/known_hosts" 'BatchMode yes' \
+        >"$DIR/ssh_config"
+    printf '#!/bin/sh\nexec %s -F %s "$@"\n' "$(command -v ssh)" "$DIR/ssh_config" >"$DIR/bin/ssh"
+    chmod 755 "$DIR/bin/ssh" "$DIR/ssh-test"
+    chmod 644 "$DIR/ssh-test/key.pub"
+    PATH=$DIR/bin:$PATH
+}
+
+# The user `admin` may run sudo.
+start_sshd() { # NUMBER
+    tar -C "$DIR" -cf - ssh-test | inside "$1" sh -ec 'tar -C /etc -xf -
+        rm -f /run/nologin /etc/nologin
+        mkdir -p /run/sshd
+        getent passwd sshd || useradd -l --system sshd
+        getent passwd admin || useradd -l -N -d / -s /bin/sh admin
+        usermod -p "*" admin
+        sed -i "s,^root:[^:]*:,root:*:," /etc/shadow
+        sed -i "/^root:/s,/root:.*,/:/bin/sh," /etc/passwd
+        echo "127.0.0.1 $(hostname)" >>/etc/hosts
+        echo "admin ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/admin
+        /etc/ssh-test/sshd -f /etc/ssh-test/config </dev/null >/dev/null 2>&1' 3>&-
+}
 
 production_begin() { # systemd|compose
     local i s3
@@ -20,17 +55,20 @@ production_begin() { # systemd|compose
     else
         command -v systemd-nspawn >/dev/null || skip "no systemd-nspawn here"
     fi
-    mkdir -p "$DIR"/{overlays,s3,sidecar}
+    [ -x "$BUILD/proxies/usr/sbin/sshd" ] && command -v ssh sudo >/dev/null || skip "no ssh server here"
+    mkdir -p "$DIR"/{overlays,s3,sidecar,bin,ssh-test}
     mount -t tmpfs overlays "$DIR/overlays"
     hub_start
+    prepare_ssh
     for i in 1 2 3 4 5; do
         host_start "$i"
         if [ "$KIND" = compose ]; then
             boot_docker "$i"
+            inside "$i" docker rmi "cofre-e2e:$TAG" >/dev/null
         else
             boot "$i"
-            install_package "$i"
         fi
+        start_sshd "$i"
     done
     export AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL=http://$NET.100:9000
     ROOT_ACCESS_KEY=id ROOT_SECRET_KEY=secret background s3 ip netns exec "$TAG-hub" \
@@ -64,7 +102,10 @@ production_end() {
 
 # Leaves the host as it is after a crash and a reinstallation.
 wipe() { # NUMBER
-    inside "$1" test -e /etc/cofre || return 0
+    inside "$1" test -e /etc/cofre/manage || {
+        inside "$1" rm -rf /etc/cofre /var/lib/cofre
+        return
+    }
     if [ "$KIND" = compose ]; then
         inside "$1" sh -c 'docker ps -aq | xargs -r docker rm -f'
     else
@@ -74,23 +115,71 @@ wipe() { # NUMBER
     inside "$1" rm -rf /etc/cofre /var/lib/cofre
 }
 
+# The host loses its network and its processes, as in a power failure. Its services restart.
+take_down() { # NUMBER
+    in_ns hub ip link set "port$1" down
+    inside "$1" sh -c 'pkill -KILL -x cofre; pkill -KILL -x cofrectl; pkill -KILL -f "^sshd(-session)?: [ar]"' || true
+}
+
+bring_up() { # NUMBER
+    in_ns hub ip link set "port$1" up
+    in_ns hub ip neigh flush all
+}
+
 # ---- the workstation
 
 cofrectl() {
     in_ns hub "$COFRECTL" "$@"
 }
 
-ssh() { # root@HOST WORD...
-    inside "${1##*.}" sh -c "${*:2}"
+section() { # HEADING
+    sed -n "/^## $1\$/,/^## /p" "$ROOT/docs/guides/production.md"
 }
 
-# Runs the commands in a section of the page.
+# Kills the command at a random time, or takes a host down while it runs.
+disturb() { # COMMAND
+    local victim=$((RANDOM % 5 + 1)) delay=$((RANDOM % 6)).$((RANDOM % 10)) fault=$((RANDOM % 3)) pid
+    echo "---- fault $fault after $delay s, with host $victim"
+    # shellcheck disable=SC2086 # words
+    ip netns exec "$TAG-hub" "$COFRECTL" ${1#cofrectl} --wait 10s 3>&- &
+    pid=$!
+    sleep "$delay"
+    if [ "$fault" = 0 ]; then take_down "$victim"; else kill -KILL "$pid" || true; fi
+    if wait "$pid"; then is_done=1; fi
+    bring_up "$victim"
+}
+
+# Runs the commands in a section of the page. With $DISTURBS, each change is attempted twice.
 page() { # HEADING [SED-SCRIPT]
-    sed -n "/^## $1\$/,/^## /s/^    //p" "$ROOT/docs/guides/production.md" |
-        sed "s/install systemd/install $KIND/; s/--wait 10m/--wait 2m/; ${2:-}" >"$DIR/commands"
-    [ -s "$DIR/commands" ]
-    # shellcheck disable=SC1091
-    . "$DIR/commands"
+    local commands command is_done
+    mapfile -t commands < <(section "$1" | sed '/^```/,/^```/d' | sed -n 's/^    //p' | sed "${2:-}")
+    [ "${#commands[@]}" -gt 0 ]
+    for command in "${commands[@]}"; do
+        is_done=
+        case ${DISTURBS:-},$command in
+        1,*cluster\ apply* | 1,*cluster\ r*) disturb "$command" ;;
+        esac
+        # A second restore would begin again.
+        [ -z "$is_done" ] || command="cofrectl cluster apply"
+        eval "$command"
+    done
+}
+
+example() { # HEADING [NUMBER]: prints a YAML example of the page
+    section "$1" | awk -v wanted="${2:-1}" '/^```/ { is_open = !is_open; count += is_open; next }
+        is_open && count == wanted'
+}
+
+edit() { # TEXT: replaces a top-level key of cluster.yaml
+    awk -v key="${1%%:*}:" '/^[a-z]/ { is_old = index($0, key) == 1 } !is_old' cluster.yaml >edited.yaml
+    echo "$1" >>edited.yaml
+    mv edited.yaml cluster.yaml
+}
+
+set_hosts() { # voters|standbys NUMBER...
+    local key=$1
+    shift
+    edit "$key: [$(IFS=, && echo "${*/#/$NET.}")]"
 }
 
 listed() {
@@ -105,22 +194,42 @@ as_root() { # NUMBER WORD...
     as_nobody "$@" --cert cofre-cluster/operator/root.pem --key cofre-cluster/operator/root.key
 }
 
-production_start() {
+enter_workstation() {
     rm -rf "$DIR"/{workstation,s3/bucket,sidecar/bucket}
     mkdir "$DIR"/{workstation,s3/bucket}
     cd "$DIR/workstation" || return
-    page "Prepare the cluster"
-    COFRE_IMAGE=cofre-e2e:$TAG env | grep -E '^(AWS_(ACCESS|SECRET|ENDPOINT)|COFRE_IMAGE)' \
-        >>cofre-cluster/operator/settings.env
+}
+
+production_prepare() {
+    local options="--ssh-user admin"
+    [ "$KIND" != compose ] || options="--ssh-user root --image cofre-e2e:$TAG"
+    enter_workstation
+    page "Prepare the cluster" "s|\$| $options|"
     page "Set up your shell"
-    page "Start the cluster"
-    touch acknowledged forgiven "$DIR/writing"
+}
+
+# A write that no host accepts in many attempts counts as an outage.
+start_writer() {
+    touch acknowledged forgiven outages "$DIR/writing"
     # shellcheck disable=SC2016 # the writer expands them
     background writer ip netns exec "$TAG-hub" bash -c 'while [ -e "$DIR/writing" ]; do
         key=written/$((++count))
-        "$COFRECTL" put "$key" value && echo "$key" >>acknowledged
+        if "$COFRECTL" put "$key" value; then
+            echo "$key" >>acknowledged
+            failures=0
+        elif [ $((++failures)) = 4 ]; then
+            echo "$key" >>outages
+        fi
         sleep 0.5
     done'
+}
+
+production_start() {
+    local began=$SECONDS
+    production_prepare
+    page "Start the cluster"
+    echo "==== the cluster has started in $((SECONDS - began)) s"
+    start_writer
     check_cluster
 }
 
@@ -128,6 +237,8 @@ production_stop() {
     local i
     rm "$DIR/writing"
     wait_for 30 node_dead writer
+    wait_for 60 is_backed_up "$(tail -n 1 acknowledged)"
+    cofrectl backup prove s3://bucket/cofre --identity cofre-cluster/operator/backup.key
     for i in 1 2 3 4 5; do wipe "$i"; done
 }
 
@@ -163,13 +274,41 @@ check_host() { # NUMBER
         ! accepts "$1" 2380 cofre-cluster/operator/root
 }
 
+has_written() {
+    ! cmp -s acknowledged expected
+}
+
 check_cluster() {
     local i
     cp acknowledged expected
-    has_written() { ! cmp -s acknowledged expected; }
     wait_for 60 has_written
-    wait_for 60 has_lines "$(listed | wc -l)" ', started.*false$' cofrectl member list
+    has_lines "$(listed | wc -l)" ', started.*false$\|, standby, ' cofrectl member list
     cp acknowledged expected
     for i in $(listed); do wait_for 30 check_host "$i"; done
-    cofrectl member ok-to-stop --wait 2m
+    [ ! -s outages ]
+}
+
+has_sites() { # VOTERS STANDBYS
+    has_lines "$1" ', started.*false$' cofrectl member list && has_lines "$2" ', standby, ' cofrectl member list
+}
+
+node_pids() {
+    local i
+    for i; do inside "$i" pgrep -x cofre; done
+}
+
+# A disaster may lose the writes that are acknowledged after this function, up to forgive_writes.
+note_safe_writes() { # COMMAND...: succeeds if the key in its last argument is safe
+    safe=$(wc -l <acknowledged)
+    wait_for 60 "$@" "$(sed -n "${safe}p" acknowledged)"
+}
+
+forgive_writes() {
+    tail -n "+$((safe + 1))" acknowledged >>forgiven
+}
+
+end_outage() {
+    cp acknowledged expected
+    wait_for 60 has_written
+    : >outages
 }

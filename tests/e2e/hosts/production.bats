@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Runs the commands of docs/guides/production.md while a client writes. Each host has its own
-# systemd or its own Docker engine. LIVES=N SEED=FIRST runs N lives with the steps in random order.
+# sshd, and its own systemd or Docker engine. LIVES=N SEED=FIRST runs N lives with the steps in
+# random order, in which each command is first killed, or loses a host.
 load ../helper
 load ../hosts
 load ../machines
@@ -23,15 +24,17 @@ pick() { # ELEMENT...
 }
 
 step_add_hosts() {
-    local spare
-    mapfile -t spare < <(printf '%s\n' 1 2 3 4 5 | grep -vxF "$(listed)")
-    page "Add hosts" "s/$NET.4/FIRST/; s/$NET.5/$NET.${spare[1]}/; s/FIRST/$NET.${spare[0]}/"
+    set_hosts voters 1 2 3 4 5
+    page "Add or remove hosts"
 }
 
 step_remove_host() {
     cp "cofre-cluster/$NET.$picked"/node.{pem,key} .
-    page "Remove a host" "s/$NET.1/$NET.$picked/"
+    # shellcheck disable=SC2046 # numbers
+    set_hosts voters $(listed | grep -vx "$picked")
+    page "Add or remove hosts"
     wait_for 20 all_reject node
+    [ -n "${DISTURBS:-}" ] || inside "$picked" sh -c '[ ! -e /etc/cofre/node.key ] && ls -d /var/lib/cofre/data/retired-*'
     wipe "$picked"
 }
 
@@ -47,18 +50,30 @@ step_rotate_ca() {
 }
 
 step_revoke_client() {
-    rm -f app.pem app.key
+    local users=cofre-cluster/operator/users.yaml
+    cp "$users" users.before
+    example "Add an application" 1 >"$users"
+    edit "$(example "Add an application" 2)"
+    edit "$(example "Add a name")"
     page "Add an application"
-    tar -C "cofre-cluster/$NET.$picked" -cf outdated.tar .
+    cp cofre-cluster/operator/clients/app.{pem,key} .
+    as_nobody "$picked" --cert app.pem --key app.key put app/color blue
+    in_ns hub curl -sf --noproxy '*' --cacert cofre-cluster/operator/trusted.pem \
+        --resolve "store.example.com:2379:$NET.$picked" https://store.example.com:2379/version
+    rm -rf outdated && mkdir outdated && cp -a cluster.yaml cofre-cluster outdated
+    cp users.before "$users"
+    edit "clients: []"
     page "Revoke a client"
-    run ! ssh "$picked" "cd \$(mktemp -d -p /run) && tar -xof - && sh manage install" <outdated.tar
+    run -1 cofrectl cluster apply -f outdated/cluster.yaml
     has "$output" "outdated copy"
     wait_for 20 all_reject app
+    is root "$(cofrectl user list)"
 }
 
 step_change_password() {
     local old
     old=$(<cofre-cluster/operator/root.password)
+    echo "new-$RANDOM" >cofre-cluster/operator/root.password
     page "Change a password"
     run ! as_nobody "$picked" --user "root:$old" get x
     has "$output" "invalid user ID or password"
@@ -66,21 +81,12 @@ step_change_password() {
 }
 
 step_upgrade() {
-    local i quota=$((3000000000 + RANDOM))
-    echo "ETCD_QUOTA_BACKEND_BYTES=$quota" >>cofre-cluster/operator/settings.env
+    local i
+    edit "$(example "Upgrade or change a setting")"
     page "Upgrade or change a setting"
-    for i in $(listed); do wait_for 30 has_lines 1 "$quota" as_root "$i" endpoint status -w json; done
-    [ "$KIND" != systemd ] || install_package "$picked"
-}
-
-# A disaster may lose the writes that are acknowledged after this function, up to forgive_writes.
-note_safe_writes() { # COMMAND...: succeeds if the key in its last argument is safe
-    safe=$(wc -l <acknowledged)
-    wait_for 60 "$@" "$(sed -n "${safe}p" acknowledged)"
-}
-
-forgive_writes() {
-    tail -n "+$((safe + 1))" acknowledged >>forgiven
+    for i in $(listed); do has_lines 1 $((8 << 30)) as_root "$i" endpoint status -w json; done
+    [ "$KIND" != compose ] ||
+        has "$(inside "$picked" docker inspect -f '{{.HostConfig.LogConfig}}' cofre-host-etcd-1)" max-size:10m
 }
 
 step_lose_quorum() {
@@ -89,7 +95,8 @@ step_lose_quorum() {
     for i in $(listed); do [ "$i" = "$picked" ] || wipe "$i"; done
     wait_for 30 has_no_leader "$picked"
     forgive_writes
-    page "Recover from the loss of quorum" "s/$NET.1/$NET.$picked/"
+    page "Recover from the loss of quorum"
+    end_outage
 }
 
 step_lose_everything() {
@@ -104,7 +111,10 @@ step_lose_everything() {
         fi
     done
     forgive_writes
+    run -1 cofrectl cluster apply
+    has "$output" "cluster restore"
     page "Restore after losing everything"
+    end_outage
     run ! inside "$picked" grep -r AGE-SECRET /etc/cofre
 }
 
@@ -128,7 +138,7 @@ STEPS=(add_hosts remove_host lose_disk rotate_ca revoke_client change_password u
 live_randomly() { # SEED
     local steps=("${STEPS[@]/*_host*/resize}") i k held
     echo "==== seed $1"
-    RANDOM=$1
+    RANDOM=$1 DISTURBS=1
     for i in "${!steps[@]}"; do
         k=$((RANDOM % (i + 1))) held=${steps[i]}
         steps[i]=${steps[k]} steps[k]=$held
@@ -155,38 +165,4 @@ live_with() { # KIND
 
 @test "the life of a cluster with Docker Compose" {
     live_with compose
-}
-
-has_sites() { # VOTERS STANDBYS
-    local i
-    has_lines "$1" ', started.*false$' cofrectl member list && has_lines "$2" ', standby, ' cofrectl member list &&
-        cofrectl put "sites/$1" "$2" || return
-    for i in 1 2 3 4 5; do is "$2" "$(as_root "$i" get "sites/$1" --print-value-only)" || return; done
-}
-
-# The page's sites have swapped roles. Only a standby with the most recent data is accepted.
-take_over() {
-    local i
-    for i in 1 2 3; do
-        ! page "Take over at the standby site" "3,\$d; s/$NET.1 .*/$NET.4 $NET.5/; s/198.51.100.1/$NET.$i/" || return 0
-    done
-    return 1
-}
-
-@test "a standby site is added, and takes over in both ways" {
-    production_begin systemd
-    production_start
-    page "Add a standby site" "s/198.51.100.1 .*/$NET.4 $NET.5/; /endpoint health/d"
-    wait_for 60 has_sites 3 2
-    page "Move to the standby site"
-    wait_for 60 has_sites 2 3
-    cp acknowledged expected
-    wait_for 30 check_host 4
-    wait_for 60 is_backed_up "$(tail -n 1 acknowledged)"
-    inside 4 /etc/cofre/manage stop
-    inside 5 /etc/cofre/manage stop
-    wait_for 30 take_over
-    wait_for 60 has_lines 3 ', started.*false$' cofrectl member list
-    page "Take over at the standby site" 1,2d
-    wait_for 60 has_sites 3 2
 }
