@@ -56,11 +56,11 @@ rtt_measured() {
             return 1
         }
     done
-    # 57 methods with 17 codes each, without the services that only members
+    # 59 methods with 17 codes each, without the services that only members
     # have.
-    is 969 "$(grep '^grpc_server_handled_total{' <<<"$text" |
+    is 1003 "$(grep '^grpc_server_handled_total{' <<<"$text" |
         grep -cv 'service="v3')"
-    is 57 "$(grep '^grpc_server_started_total{' <<<"$text" |
+    is 59 "$(grep '^grpc_server_started_total{' <<<"$text" |
         grep -cv 'service="v3')"
     # Makes a put on each member, and checks the counters.
     put='grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"'
