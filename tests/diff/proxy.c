@@ -34,6 +34,7 @@ static const struct {
     {"/cofre.Migration/", "each member lists the calls that it has served"},
     {"/cofre.Limits/", "limits are set and counted on the members"},
     {"/cofre.Users/", "`auth apply` must stay with the member that responds"},
+    {"/cofre.Backups/", "a member recognizes a job by its own connection"},
     {"/cofre.Node/", "a proxy would hide which member answers"},
 };
 
