@@ -225,7 +225,8 @@ draw_member() { # SPARED
     for ((round = 0; round < ROUNDS; round++)); do
         member=$(draw_member "$spared")
         node_kill "$member"
-        damage "$member"
+        # It may have just noticed the last round's damage, and set its store aside.
+        [ ! -e "$(store_of "$member")" ] || damage "$member"
         node_start "$member"
         # Damage that a start does not detect is detected by a read.
         wait_for 30 serves_all "$member"
