@@ -24,7 +24,7 @@ struct node_initial_auth {
     struct replica_read read;
     struct replica_proposal proposal;
     bool is_waiting; /* for one of those two */
-    bool is_waived;  /* An operator has disabled authentication again. */
+    bool is_settled; /* Nothing remains to be proposed. */
     bool was_on;     /* at any tick, even while it waited */
     bool has_warned;
     uint64_t refresh; /* of the reports; 0: not requested */
@@ -130,6 +130,16 @@ int node_initial_auth_load(struct node *n)
 
 /* ---- the entries ---- */
 
+/* A file applies once per cluster, so even an AuthEnable that was undone before
+ * the next tick counts. The variable applies at every start, so one that is
+ * only replayed from the log does not. */
+static bool initial_auth_has_happened(const struct node_initial_auth *s)
+{
+    const struct auth *auth = node_auth(s->node);
+    return s->was_applied || s->was_on || auth_is_on(auth) ||
+           (s->marker && auth_has_been_on(auth));
+}
+
 static void initial_auth_propose(struct node_initial_auth *s);
 
 static void initial_auth_on_applied(struct replica_proposal *p, int err)
@@ -137,7 +147,7 @@ static void initial_auth_on_applied(struct replica_proposal *p, int err)
     struct node_initial_auth *s =
         container_of(p, struct node_initial_auth, proposal);
     s->is_waiting = false;
-    if (err == 0 && s->step && !s->was_on && !auth_is_on(node_auth(s->node))) {
+    if (err == 0 && s->step && !initial_auth_has_happened(s)) {
         s->step = s->step->next;
         initial_auth_propose(s);
     }
@@ -199,11 +209,11 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
         container_of(rd, struct node_initial_auth, read);
     struct buf why = BUF_INIT(SIZE_MAX);
     s->is_waiting = false;
-    if (err || s->was_on || auth_is_on(node_auth(s->node))) {
+    if (err) {
         return;
     }
-    if (s->was_applied) {
-        s->is_waived = true;
+    if (initial_auth_has_happened(s)) {
+        s->is_settled = true;
         return;
     }
     /* A standby's settings must not lock out the main site's clients. */
@@ -230,7 +240,7 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
 
 static void initial_auth_finish(struct node_initial_auth *s)
 {
-    if (s->is_waived) {
+    if (!auth_is_on(node_auth(s->node))) {
         log_warn("an administrator has disabled authentication; to enable it, "
                  "run: cofrectl auth enable",
                  LOG_STR("setting", s->setting));
@@ -284,8 +294,7 @@ void node_initial_auth_step(struct node *n)
     if (s->is_waiting) {
         return;
     }
-    if (s->is_waived || s->was_on) {
-        s->is_waived = !auth_is_on(node_auth(n));
+    if (s->is_settled || s->was_on) {
         initial_auth_finish(s);
     } else if (!n->stopping && n->has_joined &&
                replica_has_leader(n->replica) && initial_auth_find_markers(s)) {

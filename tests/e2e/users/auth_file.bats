@@ -94,6 +94,16 @@ run_container() { # SETTING...
     is "$(<before)" "$(ctl auth export)"
 }
 
+@test "no member applies the file again if authentication was enabled only between two of its ticks" {
+    local i
+    cluster_init 3 --auth-file users.yaml --heartbeat-interval 1000 --election-timeout 5000
+    for i in 1 2 3; do node_start "$i"; done
+    wait_for 60 as_root --command-timeout 60s user delete ann
+    as_root auth disable
+    for i in 1 2 3; do wait_for 60 test -e "$DIR/$i.data/member/auth-enabled"; done
+    is root "$(ctl user list)"
+}
+
 @test "a bad file stops the start, even next to a configuration file" {
     cluster_init 1
     echo "data-dir: $DIR/1.data" >config.yaml
