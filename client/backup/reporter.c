@@ -104,17 +104,20 @@ reporter_ask_leader(struct reporter *r, struct cofre *leader, struct buf *why)
                           &pbb__lock_response__descriptor, &reply);
     const Pbb__LockResponse *response =
         code ? NULL : (const void *)cofre_reply_message(reply);
-    /* Two jobs at a time do less harm than none. */
-    enum reporter_verdict verdict = code == COFRE_UNIMPLEMENTED ? LOCK_GRANTED
-                                    : code || !response->is_leader
-                                        ? LOCK_UNKNOWN
-                                    : response->is_granted ? LOCK_GRANTED
-                                                           : LOCK_DENIED;
-    buf_append_str(why, verdict == LOCK_GRANTED  ? ""
-                        : verdict == LOCK_DENIED ? "another job may hold it"
-                        : code
-                            ? cofre_error_text(leader)
-                            : "another member than the leader has responded");
+    enum reporter_verdict verdict = LOCK_UNKNOWN;
+    /* Without the RPC, two jobs at a time do less harm than none. */
+    if (code == COFRE_UNIMPLEMENTED) {
+        verdict = LOCK_GRANTED;
+    } else if (code) {
+        buf_append_str(why, cofre_error_text(leader));
+    } else if (!response->is_leader) {
+        buf_append_str(why, "another member than the leader has responded");
+    } else if (response->is_granted) {
+        verdict = LOCK_GRANTED;
+    } else {
+        verdict = LOCK_DENIED;
+        buf_append_str(why, "another job may hold it");
+    }
     cofre_reply_free(reply);
     return verdict;
 }

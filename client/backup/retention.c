@@ -66,38 +66,49 @@ static bool retention_is_foreign(const struct repository_list *list,
     return b->made > first->made;
 }
 
+/* Returns the oldest backup in the history of the job's newest one. */
+static const struct repository_backup *
+retention_find_own(const struct repository_list *list, const char *newest)
+{
+    const struct repository_backup *own = list->all, *end = own + list->count;
+    while (own + 1 < end && strcmp(own->name, newest) != 0) {
+        own++;
+    }
+    while (own > list->all && own[-1].label.history == own->label.history) {
+        own--;
+    }
+    return own;
+}
+
 /* Counts the job's own history first, and leaves others to their own jobs. */
 static void retention_by_count(struct repository_list *list,
                                const struct retention_rule *rule)
 {
     size_t count;
     struct recovery_window *all = recovery_windows(list, &count);
-    const struct repository_backup *own = list->all, *end = own + list->count;
-    while (own + 1 < end && strcmp(own->name, rule->newest) != 0) {
-        own++;
-    }
-    while (own > list->all && own[-1].label.history == own->label.history) {
-        own--;
-    }
+    const struct repository_backup *own =
+        retention_find_own(list, rule->newest);
     bool is_expired = false;
     int64_t newer = 0;
-    for (size_t i = 2 * list->count; i-- > 0;) {
-        struct repository_backup *b = &list->all[i % list->count];
-        bool is_own = b->label.history == own->label.history;
-        if (is_own != (i >= list->count) ||
-            (!is_own && retention_is_foreign(list, b, own))) {
-            continue;
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = list->count; i-- > 0;) {
+            struct repository_backup *b = &list->all[i];
+            bool is_own = b->label.history == own->label.history;
+            if (is_own != (pass == 0) ||
+                (!is_own && retention_is_foreign(list, b, own))) {
+                continue;
+            }
+            bool is_in_period =
+                rule->every_s &&
+                (rule->now - b->made) / rule->every_s < rule->keep - 1;
+            is_expired |= newer >= rule->keep && !is_in_period;
+            b->is_expired =
+                is_expired ||
+                (rule->every_s && newer / 2 >= rule->keep && b > list->all &&
+                 b[-1].made / rule->every_s == b->made / rule->every_s &&
+                 retention_replaces(all, count, b - 1, b));
+            newer++;
         }
-        bool is_in_period =
-            rule->every_s &&
-            (rule->now - b->made) / rule->every_s < rule->keep - 1;
-        is_expired |= newer >= rule->keep && !is_in_period;
-        b->is_expired =
-            is_expired ||
-            (rule->every_s && newer / 2 >= rule->keep && b > list->all &&
-             b[-1].made / rule->every_s == b->made / rule->every_s &&
-             retention_replaces(all, count, b - 1, b));
-        newer++;
     }
     free(all);
 }

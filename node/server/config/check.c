@@ -2,13 +2,19 @@
 #include "base/err.h"
 #include "internal.h"
 
-const struct flag *config_find_flag(const char *name)
+/* A client has no features of its own to register their flags. */
+static void config_add_feature_flags(void)
 {
     if (config_features[0].name == NULL) {
         for (const struct flag *const *f = config_feature_flags; *f; f++) {
             config_add_feature(&(struct config_feature){(*f)->name, true, *f});
         }
     }
+}
+
+const struct flag *config_find_flag(const char *name)
+{
+    config_add_feature_flags();
     return flag_find(name, strlen(name));
 }
 
@@ -35,7 +41,7 @@ int config_check_settings(const struct config_setting *list, size_t count,
     struct config c = {0};
     size_t compaction = 0;
     int err = 0;
-    config_find_flag("");
+    config_add_feature_flags();
     config_set_defaults(&c);
     for (size_t i = 0; i < count && !err; i++) {
         err = config_check_setting(&c, &list[i], why);
