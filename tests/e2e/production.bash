@@ -1,6 +1,15 @@
 # Five hosts, an S3 server and a workstation for hosts/production*.bats, and the checks after each step.
 
 export WAIT_PAUSE_S=0.5
+NET=192.0.2
+
+setup_file() {
+    once package make_here package
+}
+
+teardown() {
+    production_end
+}
 
 # ---- hosts
 

@@ -7,16 +7,6 @@ load ../hosts
 load ../machines
 load ../production
 
-NET=192.0.2
-
-setup_file() {
-    once package make_here package
-}
-
-teardown() {
-    production_end
-}
-
 # Sets $picked to a random element.
 pick() { # ELEMENT...
     local all=("$@")
@@ -82,11 +72,13 @@ step_change_password() {
 
 step_upgrade() {
     local i
+    echo 'services: {etcd: {labels: {site: east}}}' | inside "$picked" tee /etc/cofre/compose.override.yaml
     edit "$(example "Upgrade or change a setting")"
     page "Upgrade or change a setting"
     for i in $(listed); do has_lines 1 $((8 << 30)) as_root "$i" endpoint status -w json; done
-    [ "$KIND" != compose ] ||
-        has "$(inside "$picked" docker inspect -f '{{.HostConfig.LogConfig}}' cofre-host-etcd-1)" max-size:10m
+    [ "$KIND" = compose ] || return 0
+    has "$(inside "$picked" docker inspect -f '{{.HostConfig.LogConfig}}' cofre-host-etcd-1)" max-size:10m
+    is east "$(inside "$picked" docker inspect -f '{{.Config.Labels.site}}' cofre-host-etcd-1)"
 }
 
 step_lose_quorum() {

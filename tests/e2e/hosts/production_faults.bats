@@ -5,16 +5,6 @@ load ../hosts
 load ../machines
 load ../production
 
-NET=192.0.2
-
-setup_file() {
-    once package make_here package
-}
-
-teardown() {
-    production_end
-}
-
 # bats test_tags=safety
 @test "apply refuses what would do harm, and reports what has failed" {
     local pids before

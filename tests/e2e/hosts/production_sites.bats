@@ -5,16 +5,6 @@ load ../hosts
 load ../machines
 load ../production
 
-NET=192.0.2
-
-setup_file() {
-    once package make_here package
-}
-
-teardown() {
-    production_end
-}
-
 @test "a standby site is added, and takes over in both ways" {
     local i
     production_begin systemd
