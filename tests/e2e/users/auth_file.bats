@@ -101,7 +101,7 @@ run_container() { # SETTING...
     wait_for 60 as_root --command-timeout 60s user delete ann
     as_root auth disable
     for i in 1 2 3; do wait_for 60 test -e "$DIR/$i.data/member/auth-enabled"; done
-    is root "$(ctl user list)"
+    is "root worker" "$(ctl user list | xargs)"
 }
 
 @test "a bad file stops the start, even next to a configuration file" {
