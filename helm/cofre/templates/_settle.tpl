@@ -1,8 +1,8 @@
 {{/* Every template begins with this. The first call normalizes the values, and rejects
-settings that contradict each other. All templates of the chart
-share .Values. */}}
+settings that contradict each other. All templates of the chart share one context. */}}
 {{- define "cofre.settle" -}}
 {{- if not .Values.isSettled -}}
+{{- $given := deepCopy .Values -}}
 {{- /* "helm upgrade --reuse-values" replaces this chart's defaults with those of the earlier one.
 Otherwise a missing value is one that the user has set to null. */ -}}
 {{- $defaults := .Files.Get "files/defaults.yaml" | fromYaml -}}
@@ -14,7 +14,11 @@ Otherwise a missing value is one that the user has set to null. */ -}}
 {{- include "cofre.fillIn" . -}}
 {{- include "cofre.check" . -}}
 {{- include "cofre.checkEffect" (list . $defaults) -}}
-{{- $_ := set .Values "isSettled" true -}}
+{{- /* A parent chart reads the same map afterwards. It keeps the normalized values and gets the
+deleted ones back, while this chart continues with a copy. */ -}}
+{{- $shared := .Values -}}
+{{- $_ := set . "Values" (set (deepCopy $shared) "isSettled" true) -}}
+{{- include "cofre.addMissing" (list $shared $given) -}}
 {{- end -}}
 {{- end -}}
 

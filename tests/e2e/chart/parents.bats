@@ -95,6 +95,21 @@ names() {
     has "$output" prefix
 }
 
+@test "a parent chart sees all its values, and the defaults that this chart fills in" {
+    parent etcd
+    mkdir "$PARENT/templates"
+    cat >"$PARENT/templates/app.yaml" <<'END'
+{{- with .Values.etcd }}
+seen: {{ .replicaCount }} {{ .replicas }} {{ .service.ports.client }} {{ .auth.rbac.enabled }} {{ .image.tag }}
+{{- end }}
+END
+    run -0 render_parent --set etcd.replicaCount=5,etcd.service.ports.client=2379,etcd.auth.rbac.enabled=true \
+        --set etcd.auth.rbac.existingSecret=root,etcd.image.repository=bitnami/etcd,etcd.image.tag=3.5.21
+    has "$output" "seen: 5 5 2379 true 3.5.21"
+    has "$output" "replicas: 5"
+    run ! grep 'image: .*3\.5\.21' <<<"$output"
+}
+
 @test "values may be templates; other braces stay as they are" {
     local all
     cat >"$BATS_TEST_TMPDIR/values" <<'YAML'
