@@ -63,6 +63,24 @@ has_notices() { # FILE
     docker exec "$CONTAINER" cat /usr/share/doc/cofre/copyright >notices
     has_notices notices
     grep '^This software contains ca-certificates ' notices
+
+    run -0 publish REGISTRY="$ADDRESS/flat" PLAIN_HTTP=1 FLAT=1
+    has "$output" "helm install cofre oci://$ADDRESS/flat/cofre-chart "
+    is "flat/cofre flat/cofre-chart" "$(curl -sf "http://$ADDRESS/v2/_catalog" | grep -o 'flat/[^"]*' | xargs)"
+    # The name of the chart must not change the names of the volumes, or the selectors.
+    is "$(render --set "image.registry=$ADDRESS/flat" | grep -vE '^#|helm.sh/chart')" \
+        "$(HELM_CACHE_HOME=$DIR/cache CHART=oci://$ADDRESS/flat/cofre-chart \
+            render --plain-http --version "$VERSION" | grep -vE '^#|helm.sh/chart|^(Pulled|Digest):')"
+}
+
+@test "make publish uses two path components on Docker Hub" {
+    mkdir release bin
+    touch "release/cofre-$VERSION-image.tar"
+    printf '#!/bin/sh\necho "$*" >>calls\n' | tee bin/skopeo >bin/helm
+    chmod +x bin/*
+    PATH=$DIR/bin:$PATH HELM=helm BUILD=$DIR "$ROOT/deploy/release/publish.sh" docker.io/team
+    grep "^copy .* docker://docker.io/team/cofre:$VERSION$" calls
+    grep "^push .*/cofre-chart-$VERSION.tgz oci://docker.io/team$" calls
 }
 
 @test "make publish needs a registry's host name" {
