@@ -398,6 +398,9 @@ podAnnotations: {}
 # Labels for the pods.
 podLabels: {}
 jobs:
+  # The time after which a backup, restore, defragmentation or user setup job
+  # fails, so that a stuck one does not block the next. 0 means no limit.
+  activeDeadlineSeconds: 7200
   # Annotations for the backup, restore, defragmentation, user setup and
   # `helm test` pods, such as `linkerd.io/inject: disabled`. A job with a
   # service mesh sidecar may never complete.
@@ -470,4 +473,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 5
+valuesRevision: 6

@@ -170,6 +170,7 @@ updateStrategy: { type: RollingUpdate }
 podAnnotations: {}
 podLabels: {}
 jobs:
+  activeDeadlineSeconds: 7200
   podAnnotations: {}
   podLabels: {}
 commonLabels: {}
@@ -204,4 +205,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 5
+valuesRevision: 6

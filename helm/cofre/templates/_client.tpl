@@ -56,6 +56,15 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
+{{/* When a job gives up. Takes a list: the context and the number of retries. A pod that never
+starts is not retried, and without a deadline it would block all later runs of its CronJob. */}}
+{{- define "cofre.jobLimits" -}}
+backoffLimit: {{ index . 1 }}
+{{- with dig "activeDeadlineSeconds" 0 ((index . 0).Values.jobs | default dict) }}
+activeDeadlineSeconds: {{ . }}
+{{- end }}
+{{- end -}}
+
 {{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
 serviceAccountName, endpoints, and metricsPort, which also serves its health. */}}

@@ -39,7 +39,7 @@ metadata:
   {{- include "cofre.annotations" (list $ dict) }}
 spec:
   # The cluster may need a while to form.
-  backoffLimit: 20
+  {{- include "cofre.jobLimits" (list $ 20) | nindent 2 }}
   template:
     {{- $first | nindent 4 }}
 ---
@@ -97,7 +97,7 @@ spec:
   successfulJobsHistoryLimit: 1
   jobTemplate:
     spec:
-      backoffLimit: 2
+      {{- include "cofre.jobLimits" (list $ 2) | nindent 6 }}
       template:
         {{- include "cofre.clientPod" $pod | nindent 8 }}
 {{- end }}

@@ -22,7 +22,7 @@ spec:
   successfulJobsHistoryLimit: 1
   jobTemplate:
     spec:
-      backoffLimit: 2
+      {{- include "cofre.jobLimits" (list $ 2) | nindent 6 }}
       template:
         {{- include "cofre.clientPod" $pod | nindent 8 }}
 {{- end }}

@@ -26,7 +26,7 @@ metadata:
   labels: {{- include "cofre.labels" . | nindent 4 }}
   {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-install,pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed")) }}
 spec:
-  backoffLimit: 1
+  {{- include "cofre.jobLimits" (list $ 1) | nindent 2 }}
   template:
     metadata: {{- include "cofre.jobMetadata" (list . "restore" dict dict) | nindent 6 }}
     spec:

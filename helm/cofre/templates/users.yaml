@@ -27,7 +27,7 @@ metadata:
   labels: {{- include "cofre.labels" $ | nindent 4 }}
   {{- include "cofre.annotations" (list $ (dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded")) }}
 spec:
-  backoffLimit: 3
+  {{- include "cofre.jobLimits" (list $ 3) | nindent 2 }}
   template:
     {{- include "cofre.clientPod" (dict "context" $ "name" "users" "command" (compact (list "cofre-users" (and .usersSecret "--check")))) | nindent 4 }}
 {{- end }}

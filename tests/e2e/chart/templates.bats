@@ -232,6 +232,16 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     [ "$status" != 0 ]
 }
 
+@test "every job that runs a pod has a deadline, unless that is turned off" {
+    local values=backup.enabled=true,defrag.enabled=true,auth.rbac.create=true,auth.rbac.rootPassword=pw all
+    all=$(render --set "$values")
+    is 4 "$(grep -cE '^kind: (Cron)?Job$' <<<"$all")"
+    is 4 "$(grep -c 'activeDeadlineSeconds: 7200$' <<<"$all")"
+    is 4 "$(render --set "$values,jobs.activeDeadlineSeconds=86400" | grep -c 'activeDeadlineSeconds: 86400$')"
+    all=$(render --set "$values,jobs.activeDeadlineSeconds=0")
+    run ! grep activeDeadlineSeconds <<<"$all"
+}
+
 @test "tests/k8s forbids a pull wherever it names an image" {
     local file
     for file in "$ROOT"/tests/k8s/*; do
