@@ -145,7 +145,7 @@ section() { # HEADING
     sed -n "/^## $1\$/,/^## /p" "$ROOT/docs/guides/production.md"
 }
 
-# Kills the command at a random time, or takes a host down while it runs.
+# Kills the command at a random time, or takes a host down while it runs, and sets $taken_down.
 disturb() { # COMMAND
     local victim=$((RANDOM % 5 + 1)) delay=$((RANDOM % 6)).$((RANDOM % 10)) fault=$((RANDOM % 3)) pid
     echo "---- fault $fault after $delay s, with host $victim"
@@ -153,7 +153,13 @@ disturb() { # COMMAND
     ip netns exec "$TAG-hub" "$COFRECTL" ${1#cofrectl} --wait 10s 3>&- &
     pid=$!
     sleep "$delay"
-    if [ "$fault" = 0 ]; then take_down "$victim"; else kill -KILL "$pid" || true; fi
+    if [ "$fault" = 0 ]; then
+        # shellcheck disable=SC2034 # for the caller
+        taken_down=$victim
+        take_down "$victim"
+    else
+        kill -KILL "$pid" || true
+    fi
     if wait "$pid"; then is_done=1; fi
     bring_up "$victim"
 }

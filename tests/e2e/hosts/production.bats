@@ -29,8 +29,11 @@ step_remove_host() {
 }
 
 step_lose_disk() {
+    local taken_down=
     wipe "$picked"
     page "Replace a disk"
+    # With fewer than five voters, a second host that is down leaves no quorum.
+    if listed | grep -vx "$picked" | grep -qx "$taken_down" && (($(listed | wc -l) < 5)); then end_outage; fi
 }
 
 step_rotate_ca() {
