@@ -70,7 +70,8 @@ static void admin_callbacks_probe_done(struct replica_read *rd, int err)
                         : err == ERR_LEADER_CHANGED ? PROTO_LEADER_CHANGED_TEXT
                         : err == ERR_CLOSED         ? PROTO_STOPPED_TEXT
                                                     : PROTO_TIMEOUT_TEXT;
-    if (error == NULL && p->node->initial_auth) {
+    if (error == NULL && p->node->initial_auth &&
+        !auth_is_on(node_auth(p->node))) {
         error = "authentication is not enabled yet";
     }
     *p->handle = NULL;

@@ -23,12 +23,13 @@ struct node_initial_auth {
     struct authfile file; /* no users: not loaded, or there is no password */
     struct replica_read read;
     struct replica_proposal proposal;
-    bool is_waiting; /* for one of those two */
-    bool is_settled; /* Nothing remains to be proposed. */
-    bool was_on;     /* at any tick, even while it waited */
+    bool is_waiting;       /* for one of those two */
+    bool has_caught_up;    /* the first read has completed */
+    uint64_t enable_count; /* at that time */
+    uint64_t refresh;      /* of the reports; 0: not requested */
+    bool is_marked;        /* this member or another has the marker */
+    bool is_settled;       /* nothing remains to be proposed */
     bool has_warned;
-    uint64_t refresh; /* of the reports; 0: not requested */
-    bool was_applied; /* according to this member or another */
     struct arena plan;
     const struct authfile_step *step; /* NULL: only AuthEnable remains */
 };
@@ -130,14 +131,21 @@ int node_initial_auth_load(struct node *n)
 
 /* ---- the entries ---- */
 
-/* A file applies once per cluster, so even an AuthEnable that was undone before
- * the next tick counts. The variable applies at every start, so one that is
- * only replayed from the log does not. */
+/* An AuthEnable counts even if it was undone before the next tick, but not if
+ * it was only replayed: it may be older than the setting. */
 static bool initial_auth_has_happened(const struct node_initial_auth *s)
 {
     const struct auth *auth = node_auth(s->node);
-    return s->was_applied || s->was_on || auth_is_on(auth) ||
-           (s->marker && auth_has_been_on(auth));
+    return s->has_caught_up &&
+           (auth_is_on(auth) || auth_enable_count(auth) > s->enable_count);
+}
+
+bool node_initial_auth_has_applied_file(const struct node *n)
+{
+    const struct node_initial_auth *s = n->initial_auth;
+    return access(n->paths.auth_marker, F_OK) == 0 ||
+           (s && s->marker && !n->repair.lacks_store &&
+            initial_auth_has_happened(s));
 }
 
 static void initial_auth_propose(struct node_initial_auth *s);
@@ -212,8 +220,13 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
     if (err) {
         return;
     }
-    if (initial_auth_has_happened(s)) {
-        s->is_settled = true;
+    bool is_first = !s->has_caught_up;
+    if (is_first) {
+        s->has_caught_up = true;
+        s->enable_count = auth_enable_count(node_auth(s->node));
+    }
+    s->is_settled = s->is_marked || initial_auth_has_happened(s);
+    if (s->is_settled || is_first) {
         return;
     }
     /* A standby's settings must not lock out the main site's clients. */
@@ -259,12 +272,13 @@ static void initial_auth_finish(struct node_initial_auth *s)
 }
 
 /* A member with a new disk has no marker, but the others do. Their reports must
- * precede the read index, or they could refer to an entry that enables
- * authentication and is not applied here yet. False: they have not arrived. */
+ * follow the first read, to cover each AuthEnable that this member has only
+ * replayed. Another read must follow them, because they may refer to one that
+ * is not applied here yet. False: they have not arrived. */
 static bool initial_auth_find_markers(struct node_initial_auth *s)
 {
-    s->was_applied = initial_auth_has_marker(s);
-    if (s->marker == NULL || s->was_applied) {
+    s->is_marked = initial_auth_has_marker(s);
+    if (s->marker == NULL || s->is_marked || !s->has_caught_up) {
         return true;
     }
     s->refresh = s->refresh ? s->refresh : node_survey_refresh(s->node);
@@ -273,7 +287,7 @@ static bool initial_auth_find_markers(struct node_initial_auth *s)
         node_survey_view(s->node, s->refresh, &s->plan);
     for (uint32_t i = 0; v && i < v->member_count; i++) {
         const Pbf__Report *r = v->members[i].report;
-        s->was_applied |= r && r->has_applied_auth_file;
+        s->is_marked |= r && r->has_applied_auth_file;
     }
     return v != NULL;
 }
@@ -285,16 +299,10 @@ void node_initial_auth_step(struct node *n)
         return;
     }
     api_require_auth(n->api, true);
-    if (n->repair.lacks_store) {
+    if (n->repair.lacks_store || s->is_waiting) {
         return;
     }
-    /* A lost proposal takes seconds to time out, in which an operator may
-     * change a password and disable authentication again. */
-    s->was_on |= auth_is_on(node_auth(n));
-    if (s->is_waiting) {
-        return;
-    }
-    if (s->is_settled || s->was_on) {
+    if (s->is_settled || initial_auth_has_happened(s)) {
         initial_auth_finish(s);
     } else if (!n->stopping && n->has_joined &&
                replica_has_leader(n->replica) && initial_auth_find_markers(s)) {

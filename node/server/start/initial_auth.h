@@ -2,7 +2,8 @@
  * Enables authentication before the first client is served, for --auth-file and
  * COFRE_ROOT_PASSWORD. Calls wait in the meantime.
  *
- *   read index -> plan the changes -> propose them one by one -> enable
+ *   read index -> look for markers -> read index -> plan the changes ->
+ *   propose them one by one -> enable
  *
  * The entries name no user, so the state machine rejects them once
  * authentication is on. Any number of members can therefore do this at the same
@@ -15,12 +16,16 @@
 #ifndef SERVER_INITIAL_AUTH_H
 #define SERVER_INITIAL_AUTH_H
 
+#include <stdbool.h>
+
 struct node;
 
 /* Checks the settings, before the node joins a cluster. Logs the error. */
 int node_initial_auth_load(struct node *n);
 /* Call it before the ports open, and then at every tick. */
 void node_initial_auth_step(struct node *n);
+/* Whether the marker exists, or is about to be written. */
+bool node_initial_auth_has_applied_file(const struct node *n);
 void node_initial_auth_free(struct node *n);
 
 #endif

@@ -112,7 +112,7 @@ static void save_state(struct auth *a, bool is_on)
 {
     uint8_t byte = is_on;
     a->is_on = is_on;
-    a->has_been_on |= is_on;
+    a->enable_count += is_on;
     if (a->db) {
         kvdb_stage_put(a->db, KVDB_AUTH, slice_str("authEnabled"),
                        slice_of(&byte, 1));

@@ -55,7 +55,7 @@ static int load_number(void *ctx, struct slice key, struct slice value)
     struct auth *a = ctx;
     if (slice_eq_str(key, "authEnabled")) {
         a->is_on = value.size == 1 && value.data[0] == 1;
-        a->has_been_on |= a->is_on;
+        a->enable_count += a->is_on;
     } else if (slice_eq_str(key, "authRevision")) {
         if (value.size != 8) {
             return ERR_CORRUPT;
@@ -103,9 +103,9 @@ bool auth_is_on(const struct auth *a)
     return a->is_on;
 }
 
-bool auth_has_been_on(const struct auth *a)
+uint64_t auth_enable_count(const struct auth *a)
 {
-    return a->has_been_on;
+    return a->enable_count;
 }
 
 uint64_t auth_revision(const struct auth *a)

@@ -50,8 +50,9 @@ void auth_free(struct auth *a); /* NULL is fine */
 int auth_load(struct auth *a, struct kvdb *db);
 
 bool auth_is_on(const struct auth *a);
-/* In any state that this process has loaded or applied, however briefly. */
-bool auth_has_been_on(const struct auth *a);
+/* How often this process has applied an AuthEnable, or loaded a state with
+ * authentication on. */
+uint64_t auth_enable_count(const struct auth *a);
 uint64_t auth_revision(const struct auth *a);
 /* Calls `visit` with each encoded User and Role. */
 void auth_each_row(const struct auth *a,

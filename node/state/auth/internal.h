@@ -70,7 +70,7 @@ struct auth {
     bool accepts_any_range;
     struct kvdb *db;
     bool is_on;
-    bool has_been_on;
+    uint64_t enable_count;
     uint64_t revision;
     struct auth_table users;
     struct auth_table roles;

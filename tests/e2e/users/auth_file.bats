@@ -104,6 +104,25 @@ run_container() { # SETTING...
     is "root worker" "$(ctl user list | xargs)"
 }
 
+@test "the file is applied although the log has an earlier, manual attempt at authentication" {
+    local disk
+    for disk in lost kept; do
+        cluster_init 3 --initial-cluster-state auto
+        cluster_start
+        ctl user add root:manual
+        ctl auth enable
+        wait_for 30 ctl_on 3 --user root:manual defrag
+        ctl --user root:manual auth disable
+        node_signal 3 KILL
+        wait_for 15 node_dead 3
+        [ "$disk" = kept ] || rm -r "$DIR/3.data"
+        node_start 3 --auth-file users.yaml
+        wait_for 60 is_closed
+        ctl --user ann:ann-canary put app/color blue
+        cluster_stop
+    done
+}
+
 @test "a bad file stops the start, even next to a configuration file" {
     cluster_init 1
     echo "data-dir: $DIR/1.data" >config.yaml

@@ -8,7 +8,8 @@
 #include "server/start/initial_auth.h"
 
 static struct replica_read *pending;
-static bool is_on, is_required;
+static bool is_required;
+static uint64_t enable_count;
 
 void __wrap_replica_read(struct replica *r, struct replica_read *rd);
 void __wrap_replica_read(struct replica *r, struct replica_read *rd)
@@ -31,7 +32,13 @@ struct auth *__wrap_apply_auth(struct apply *a)
 bool __wrap_auth_is_on(const struct auth *a);
 bool __wrap_auth_is_on(const struct auth *a)
 {
-    return is_on;
+    return false;
+}
+
+uint64_t __wrap_auth_enable_count(const struct auth *a);
+uint64_t __wrap_auth_enable_count(const struct auth *a)
+{
+    return enable_count;
 }
 
 void __wrap_api_require_auth(struct api *a, bool required);
@@ -54,9 +61,11 @@ static void a_waiting_member_notices_that_another_was_faster(void **state)
     assert_int_equal(node_initial_auth_load(&node), 0);
     node_initial_auth_step(&node);
     assert_true(is_required);
-    is_on = true;
+    enable_count++; /* replayed */
+    pending->done(pending, 0);
     node_initial_auth_step(&node);
-    is_on = false;
+    assert_non_null(node.initial_auth);
+    enable_count++;
     pending->done(pending, 0);
     node_initial_auth_step(&node);
     assert_null(node.initial_auth);
