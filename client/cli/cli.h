@@ -476,7 +476,7 @@ extern const struct cli_command cli_cert;
 extern const struct cli_command cli_completion;
 extern const struct cli_command cli_log;
 extern const struct cli_command cli_lookup;
-extern const struct cli_command cli_replicas;
+extern const struct cli_command cli_replicas, cli_reconcile;
 extern const struct cli_command cli_host;
 extern const struct cli_command cli_undo;
 extern const struct cli_command cli_edit;

@@ -4,7 +4,8 @@
 #   cofre-pod --replicas STATEFULSET SECONDS    prints the desired number of pods
 # The number of pods is requested from the Kubernetes API, because the chart's
 # ETCD_INITIAL_CLUSTER dates from the last helm upgrade. After a "kubectl scale" to more pods
-# it is incomplete, and a pod that has lost its volume could form a second cluster.
+# it is incomplete, and a pod that has lost its volume could form a second cluster. After one to
+# fewer pods, the list must still have those that have not left: COFRE_POSSIBLE_MEMBERS.
 set -eu
 # The timeout for this request on a node without data. A node with data does not need the list.
 patience_s=60
@@ -28,7 +29,10 @@ data=${ETCD_DATA_DIR:-/var/lib/cofre/data}
 if ! wanted=$(cofrectl replicas "$set_name" --within "$patience_s" 2>&1); then
     warn "cannot get the replica count from the API server;" \
         "using the node list from the last helm upgrade: $wanted"
-elif [ "$wanted" -gt 0 ]; then
+    wanted=0
+fi
+[ "$wanted" -ge "${COFRE_POSSIBLE_MEMBERS:-0}" ] || wanted=$COFRE_POSSIBLE_MEMBERS
+if [ "$wanted" -gt 0 ]; then
     all=$(entry 0) number=1
     while [ "$number" -lt "$wanted" ]; do
         all=$all,$(entry "$number")

@@ -35,8 +35,10 @@ is_voter() {
 is_needed() {
     case $(cofrectl replicas "$set_name" 2>&1) in 0 | *"HTTP status 40"[134]*) return 1 ;; esac
     is_voter || return 1
-    cofrectl member ok-to-stop >/dev/null 2>&1
-    [ $? = 7 ]
+    verdict=$(cofrectl member ok-to-stop 2>&1)
+    [ $? != 7 ] || return 0
+    # The password may have changed since the pod's start.
+    echo "$verdict" | grep -qE 'authentication failed|user name is empty|permission denied'
 }
 
 # Kubernetes sends SIGTERM once, which the start scripts ignore as process 1. Its SIGKILL would

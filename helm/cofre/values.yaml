@@ -6,8 +6,18 @@
 ## The cluster
 # The number of pods: 1, 3, 5 or 7. Defaults to 3. When you scale up, new pods
 # join automatically. When you scale down, the highest-numbered pods leave the
-# cluster before they stop.
+# cluster before they are deleted.
 replicas:
+reconciler:
+  # Runs the pod that restarts and removes nodes when it is safe. Without it,
+  # Kubernetes does so regardless of the quorum. It is always off for an
+  # `image.tag` before 0.8.
+  enabled: true
+admissionPolicy:
+  # Creates a ValidatingAdmissionPolicy that lets only the reconciler reduce the
+  # number of pods, except to zero. Requires Kubernetes 1.30 and cluster-wide
+  # rights.
+  enabled: false
 # For two pods: shared storage that lets the cluster survive the failure of
 # either one. Use `s3://BUCKET/NAME` with credentials in `extraEnvVarsSecret`,
 # `https://HOST:2379/KEY` in another cluster, or the path of a shared volume in
@@ -155,9 +165,8 @@ persistence:
 persistentVolumeClaimRetentionPolicy:
   # Enables the next two settings. If false, Kubernetes keeps all volumes.
   enabled:
-  # Whether to `Retain` or `Delete` volumes on scale-down. With `Delete`,
-  # `kubectl scale --replicas=0` deletes all data. Argo CD and `helm template`
-  # always use `Retain`.
+  # Whether to `Retain` or `Delete` a volume on scale-down, after its member has
+  # left the cluster.
   whenScaled: Retain
   # Whether to `Retain` or `Delete` volumes when the release is uninstalled.
   whenDeleted: Retain
@@ -195,9 +204,9 @@ backup:
   size: 8Gi
   # The storage class of that PVC. Leave empty for the default class.
   storageClass: ""
-  # Resource requests and limits for the backup pods and the other jobs.
-  # Defaults to requests of 50m CPU and 64Mi memory, with the same limits as the
-  # nodes.
+  # Resource requests and limits for the backup pods, the other jobs and the
+  # reconciler. Defaults to requests of 50m CPU and 64Mi memory, with the same
+  # limits as the nodes.
   resources: {}
 startFromSnapshot:
   # Bootstraps a new cluster from a backup or an etcd snapshot. Nodes that
@@ -365,10 +374,10 @@ resources: { requests: { cpu: 100m, memory: 128Mi } }
 # How many seconds a pod has to transfer leadership, leave the cluster on
 # scale-down, and close its files.
 terminationGracePeriodSeconds: 120
-# How many more seconds a pod keeps serving after a scale-down if the quorum
-# depends on it. They are added to the pod's grace period. By default 3600 with
-# Argo CD or `helm template`, unless there are `sidecars` or `initContainers`,
-# which may ignore SIGTERM. Otherwise 0, because Helm checks a scale-down.
+# How many more seconds a surplus pod keeps serving if Kubernetes deletes it
+# while the quorum depends on it. They are added to the pod's grace period. By
+# default 0 if Helm manages the reconciler, or if there are `sidecars` or
+# `initContainers`, which may ignore SIGTERM. Otherwise 3600.
 scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.
@@ -391,19 +400,20 @@ customLivenessProbe: {}
 customReadinessProbe: {}
 # A startup probe that replaces the chart's.
 customStartupProbe: {}
-# The update strategy of the StatefulSet.
+# With `OnDelete` or a `partition`, you control the restarts instead of the
+# reconciler.
 updateStrategy: { type: RollingUpdate }
 # Annotations for the pods.
 podAnnotations: {}
 # Labels for the pods.
 podLabels: {}
 jobs:
-  # The time after which a backup, restore, defragmentation or user setup job
-  # fails, so that a stuck one does not block the next. 0 means no limit.
+  # The time after which a job fails, so that a stuck one does not block the
+  # next. 0 means no limit.
   activeDeadlineSeconds: 7200
-  # Annotations for the backup, restore, defragmentation, user setup and
-  # `helm test` pods, such as `linkerd.io/inject: disabled`. A job with a
-  # service mesh sidecar may never complete.
+  # Annotations for the pods of the jobs, the reconciler and `helm test`, such
+  # as `linkerd.io/inject: disabled`. A job with a service mesh sidecar may
+  # never complete.
   podAnnotations: {}
   # Labels for those pods, such as `sidecar.istio.io/inject: "false"`.
   podLabels: {}
@@ -473,4 +483,4 @@ nameOverride: ""
 fullnameOverride: ""
 # Internal; do not set. It increases with each chart version that adds values,
 # so that `helm upgrade --reuse-values` can fill them in.
-valuesRevision: 6
+valuesRevision: 7

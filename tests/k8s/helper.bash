@@ -8,12 +8,12 @@ WAIT_PAUSE_S=1
 . "$ROOT/tests/lib/conditions.bash"
 
 # For setup_file: creates a namespace that enforces the restricted Pod Security Standard.
-namespace_begin() {
+namespace_begin() { # [NAME]
     [ -n "${IMAGE:-}" ] || {
         echo "run this by tests/k8s.sh" >&2
         return 1
     }
-    NS=cofre-test-$(basename "$BATS_TEST_FILENAME" .bats)-$$
+    NS=cofre-test-${1:-$(basename "$BATS_TEST_FILENAME" .bats)}-$$
     export NS
     kubectl create ns "$NS" >/dev/null
     kubectl label ns "$NS" pod-security.kubernetes.io/enforce=restricted \
@@ -23,7 +23,7 @@ namespace_begin() {
 # For teardown_file. Deletes the StatefulSets first, which would start new pods, and
 # does not wait for the pods to stop.
 namespace_end() {
-    kube delete statefulsets --all --cascade=orphan >/dev/null 2>&1 || true
+    kube delete statefulsets,deployments --all --cascade=orphan >/dev/null 2>&1 || true
     kube delete pods --all --grace-period=0 --force >/dev/null 2>&1 || true
     kubectl delete ns "$NS" --timeout=120s >/dev/null 2>&1 || true
 }
@@ -36,7 +36,7 @@ show_pods() {
     kube get events --sort-by=.lastTimestamp | tail -n 15 | cut -c1-300
     for pod in $(kube get pods -o name); do
         echo "---- $pod"
-        kube logs --tail=15 "$pod" | cut -c1-300
+        kube logs --tail="${LOG_LINES:-15}" "$pod" | cut -c1-300
     done
 }
 
@@ -66,7 +66,9 @@ upgrade() { # RELEASE FLAG...
 }
 
 ready() { # RELEASE
-    kube rollout status --timeout=300s "statefulset/$1"
+    kube rollout status --timeout=300s "statefulset/$1" || return
+    [ -z "$(kube get deployment "$1-reconciler" --ignore-not-found -o name)" ] ||
+        kube rollout status --timeout=600s "deployment/$1-reconciler"
 }
 
 on() { # POD WORD...
@@ -107,12 +109,53 @@ break_pods() { # POD...
     kube delete pod "$@"
 }
 
+# Keeps a pod from being scheduled again, as if its machine were down. The release is not changed.
+take_down() { # POD
+    pod_of blocker sleep 1800 | jq --arg pod "$1" --arg node "$(kube get pod "$1" -o 'jsonpath={.spec.nodeName}')" '
+        .spec += {nodeName: $node, affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [
+            {topologyKey: "kubernetes.io/os",
+             labelSelector: {matchLabels: {"statefulset.kubernetes.io/pod-name": $pod}}}]}}}' | kube create -f -
+    kube delete pod "$1" --timeout=180s
+    wait_for 120 is_unschedulable "$1"
+}
+
+is_unschedulable() { # POD
+    is Unschedulable "$(kube get pod "$1" -o 'jsonpath={.status.conditions[0].reason}')"
+}
+
+# The scheduler may take minutes to reconsider a pod, so it is replaced.
+bring_back() { # POD
+    kube delete pod blocker --timeout=120s
+    ! is_unschedulable "$1" >/dev/null 2>&1 || kube delete pod "$1" --ignore-not-found --wait=false
+}
+
+evict() { # POD
+    printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' \
+        "$1" | kube create --raw "/api/v1/namespaces/$NS/pods/$1/eviction" -f -
+}
+
+replicas_of() { # RELEASE
+    kube get statefulset "$1" -o 'jsonpath={.spec.replicas}'
+}
+
+has_claims() { # COUNT
+    is "$1" "$(kube get pvc -o name | grep -c /data-)"
+}
+
+reconciler_log() {
+    kube logs --tail=-1 -l cofre-reconciler=cofre
+}
+
+reconciler_says() { # TEXT
+    has "$(reconciler_log)" "$1"
+}
+
 is_gone() { # POD
     ! kube get pod "$1" >/dev/null 2>&1
 }
 
-# run_pod NAME COMMAND...: runs a pod of the image with a restricted security context.
-run_pod() {
+# pod_of NAME COMMAND...: prints a pod of the image with a restricted security context.
+pod_of() {
     jq -n --arg name "$1" --arg image "$IMAGE" '{
         apiVersion: "v1", kind: "Pod", metadata: {name: $name},
         spec: {restartPolicy: "Never", automountServiceAccountToken: false,
@@ -122,8 +165,11 @@ run_pod() {
             containers: [{name: "client", image: $image, imagePullPolicy: "Never",
                 command: $ARGS.positional,
                 securityContext: {allowPrivilegeEscalation: false,
-                    capabilities: {drop: ["ALL"]}}}]}}' --args -- "${@:2}" |
-        kube create -f - >/dev/null
+                    capabilities: {drop: ["ALL"]}}}]}}' --args -- "${@:2}"
+}
+
+run_pod() { # NAME COMMAND...
+    pod_of "$@" | kube create -f - >/dev/null
 }
 
 # image_with NAME FOLDER: builds the image with the programs in FOLDER.

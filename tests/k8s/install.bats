@@ -63,11 +63,6 @@ hello"
     nothing_lost cofre-1
 }
 
-evict() { # POD
-    printf '{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"%s"}}' \
-        "$1" | kube create --raw "/api/v1/namespaces/$NS/pods/$1/eviction" -f -
-}
-
 @test "a drain takes one node at a time" {
     local uid pod
     for pod in cofre-2 cofre-0; do

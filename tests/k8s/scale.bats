@@ -76,10 +76,6 @@ teardown() {
     nothing_lost cofre-0
 }
 
-has_ready() { # COUNT
-    is "$1" "$(kube get statefulset cofre -o 'jsonpath={.status.readyReplicas}')"
-}
-
 @test "a pod that does not run is removed by the next one that goes" {
     kube scale statefulset cofre --replicas=5
     ready cofre
@@ -91,17 +87,16 @@ has_ready() { # COUNT
     nothing_lost cofre-0
 }
 
-@test "fewer replicas are refused while those that stay are no majority" {
+@test "fewer replicas wait while a pod that stays is down" {
+    local uid
+    uid=$(uid_of cofre-2)
     break_pods cofre-0
-    wait_for 60 has_ready 2
-    run chart upgrade cofre --set replicas=1
-    [ "$status" != 0 ]
-    has "$output" "replicas=1 could cause a loss of quorum: only 2 of 3 pods are ready"
-    is 3 "$(kube get statefulset cofre -o 'jsonpath={.spec.replicas}')"
-    # An upgrade with the present number restores the pods' command.
-    chart upgrade cofre --set replicas=3
-    kube delete pod cofre-0
-    ready cofre
-    has_voters cofre-0 3
+    chart upgrade cofre --set replicas=1,updateStrategy.type=OnDelete
+    wait_for 120 reconciler_says "remove the member cofre-2: some of the voters that remain are down"
+    is "3 $uid" "$(replicas_of cofre) $(uid_of cofre-2)"
+    writes_go_on
+    # The reconciler replaces the broken pod, and then completes the change.
+    upgrade cofre --set replicas=1
+    has_voters cofre-0 1
     nothing_lost cofre-0
 }

@@ -1,5 +1,9 @@
 # values.yaml without its comments, made by tests/lib/chart_values.sh.
 replicas:
+reconciler:
+  enabled: true
+admissionPolicy:
+  enabled: false
 witness: ""
 standbyOf: []
 clusterToken: ""
@@ -205,4 +209,4 @@ sidecars: []
 extraDeploy: []
 nameOverride: ""
 fullnameOverride: ""
-valuesRevision: 6
+valuesRevision: 7

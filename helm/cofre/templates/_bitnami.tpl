@@ -114,8 +114,9 @@ disasterRecovery.pvc.subPath: use backup.existingClaim with a dedicated PVC for 
 {{ $job }}.cronjob.{{ . }}: leave it out; job pods use the same settings as the nodes
 {{- end }}
 {{- end }}
+defrag.cronjob.activeDeadlineSeconds: use jobs.activeDeadlineSeconds
 disasterRecovery.cronjob.historyLimit=1: leave it out; Kubernetes keeps the last job
-{{- range list "args" "startingDeadlineSeconds" "concurrencyPolicy=Forbid" "suspend" "successfulJobsHistoryLimit=1" "failedJobsHistoryLimit=1" "labels" "annotations" "activeDeadlineSeconds" "restartPolicy=OnFailure" "extraEnvVars" "extraEnvVarsCM" "extraEnvVarsSecret" }}
+{{- range list "args" "startingDeadlineSeconds" "concurrencyPolicy=Forbid" "suspend" "successfulJobsHistoryLimit=1" "failedJobsHistoryLimit=1" "labels" "annotations" "restartPolicy=OnFailure" "extraEnvVars" "extraEnvVarsCM" "extraEnvVarsSecret" }}
 defrag.cronjob.{{ . }}: leave it out, or create your own CronJob alongside the chart
 {{- end }}
 {{- end -}}

@@ -67,7 +67,7 @@ activeDeadlineSeconds: {{ . }}
 
 {{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
-serviceAccountName, endpoints, and metricsPort, which also serves its health. */}}
+serviceAccountName, usesAPI, endpoints, readyFile, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
@@ -80,7 +80,7 @@ spec:
   {{- with .serviceAccountName }}
   serviceAccountName: {{ toYaml . }}
   {{- end }}
-  automountServiceAccountToken: false
+  automountServiceAccountToken: {{ .usesAPI | default false }}
   enableServiceLinks: false
   restartPolicy: {{ .restartPolicy | default "Never" }}
   {{- with include "cofre.podSecurityContext" $ }}
@@ -108,6 +108,13 @@ spec:
         - { name: metrics, containerPort: {{ . }}, protocol: TCP }
       readinessProbe:
         httpGet: { path: /health, port: {{ . }} }
+      {{- end }}
+      {{- with .readyFile }}
+      readinessProbe:
+        exec: { command: [sh, -c, test -e {{ . }}] }
+        periodSeconds: 3
+        timeoutSeconds: 8
+        failureThreshold: 1
       {{- end }}
       resources: {{- $.Values.backup.resources | default (merge (dict "requests" (dict "cpu" "50m" "memory" "64Mi")) ($.Values.resources | default dict)) | toYaml | nindent 8 }}
       {{- with include "cofre.containerSecurityContext" $ }}
@@ -154,6 +161,12 @@ spec:
     configMapKeyRef:
       name: {{ toYaml $name }}
       key: initial-cluster
+- name: COFRE_POSSIBLE_MEMBERS
+  valueFrom:
+    configMapKeyRef:
+      name: {{ toYaml $name }}
+      key: possible-members
+      optional: true
 # For cofrectl in this pod, whose own file system is read-only.
 - { name: TMPDIR, value: /var/lib/cofre }
 {{- if and (not .Values.auth.peer.secureTransport) (include "cofre.allowsPlaintext" .) }}

@@ -227,13 +227,36 @@ teardown() {
 }
 
 # bats test_tags=safety
-@test "without lookup, a scale-down deletes no volumes" {
-    local policy=persistentVolumeClaimRetentionPolicy
-    policy=$policy.enabled=true,$policy.whenScaled=Delete
-    has "$(render --set "$policy")" "whenScaled: Retain"
+@test "Kubernetes never deletes a claim on a scale-down; only the reconciler may" {
+    local all policy=persistentVolumeClaimRetentionPolicy
+    all=$(render --set "$policy.enabled=true,$policy.whenScaled=Delete")
+    has "$all" "whenScaled: Retain"
+    has "$all" --delete-claims
+    all=$(render --set "$policy.enabled=true")
+    run ! grep -E 'delete-claims|persistentvolumeclaims' <<<"$all"
+}
+
+# Prints the StatefulSet's replicas, partition and pending scale-down, and the number of reconcilers.
+control() { # FLAG...
+    objects "$@" | jq -r '(.[] | select(.kind == "StatefulSet") |
+        [.spec.replicas, .spec.updateStrategy.rollingUpdate.partition, .metadata.annotations["cofre/scale-down"]]) +
+        [map(select(.kind == "Deployment")) | length] | map(tostring) | join("/")'
+}
+
+# bats test_tags=safety
+@test "the chart leaves restarts and removals to the reconciler, if there is one" {
+    is 3/1000//1 "$(control)"
+    is 3/null//1 "$(control --set updateStrategy.type=OnDelete)"
+    is 3/2//1 "$(control --set updateStrategy.rollingUpdate.partition=2)"
+    is 3/null/null/0 "$(control --set reconciler.enabled=false)"
+    is 3/null/null/0 "$(control --set image.tag=0.7.1)"
+    refuses "requires reconciler.enabled" admissionPolicy.enabled=true,reconciler.enabled=false
     cd "$BATS_TEST_TMPDIR"
     api_objects_start
-    has "$(render --set "$policy" --dry-run=server)" "whenScaled: Delete"
+    api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {}'
+    is 3/1000/3:1/1 "$(control --set replicas=1 --dry-run=server)"
+    is 5/1000//1 "$(control --set replicas=5 --dry-run=server)"
+    has "$(render --set replicas=5 --dry-run=server)" --shrink-to=5
 }
 
 # The API server adds these defaults inside lists and structures that are compared as a whole, and

@@ -9,6 +9,10 @@
 /* endpoint_health.c */
 void cli_endpoint_health(struct cli *x, int argc, char **argv);
 
+/* member_stop.c: asks x->client whether one node may stop, until the verdict is
+ * final. Returns the exit status of `member ok-to-stop`, and its reason. */
+int member_stop_check(struct cli *x, struct buf *why);
+
 /* ---- findings.c ---- */
 /* NULL: the call has failed. The result belongs to *ret_reply, which the caller
  * frees in any case. */

@@ -86,8 +86,7 @@ static int member_stop_ask(struct cli *x, Pbf__StopCheck *check,
     return status;
 }
 
-/* Asks until the verdict is final. */
-static int member_stop_check(struct cli *x, struct buf *why)
+int member_stop_check(struct cli *x, struct buf *why)
 {
     Pbf__StopCheck check = PBF__STOP_CHECK__INIT;
     uint64_t since_ns = 0;

@@ -1,0 +1,109 @@
+#include "set.h"
+
+/* The planner takes equal steps in the order of its hosts, and a StatefulSet
+ * can only give up its highest pod. */
+static size_t set_reverse(size_t index)
+{
+    return SET_PODS_MAX - 1 - index;
+}
+
+size_t set_ordinal_of(const struct plan_step *step)
+{
+    return set_reverse(step->host);
+}
+
+static enum plan_role set_role_of(const struct set_state *s, size_t ordinal)
+{
+    const struct set_pod *p = &s->pods[ordinal];
+    switch (s->contact) {
+    case SET_ANSWERED:
+        return p->role;
+    case SET_READINESS_ONLY:
+        return p->is_ready && ordinal < s->replicas ? ROLE_VOTER : ROLE_NONE;
+    default:
+        return ROLE_NONE;
+    }
+}
+
+/* Whether a pod that is no member is the next to be taken out of the set, or
+ * out of the record. One that still exists could yet join. */
+static bool set_is_next_to_go(const struct set_state *s, size_t ordinal)
+{
+    return ordinal + 1 == s->replicas ||
+           (ordinal + 1 == s->recorded && !s->pods[ordinal].exists);
+}
+
+static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
+{
+    /* Pods that Kubernetes is already deleting leave by themselves, which
+     * invalidates the verdict on a restart. */
+    bool is_shrinking = false;
+    for (size_t i = s->replicas; i < s->recorded; i++) {
+        is_shrinking |= s->pods[i].is_ready;
+    }
+    if (p->is_ready) {
+        return s->may_restart && !is_shrinking;
+    }
+    bool may_have_only_copy =
+        s->contact == SET_NO_QUORUM && !s->has_claims && p->runs;
+    /* It could become the second of two voters just before it stops. */
+    bool may_be_joining =
+        s->contact != SET_NO_QUORUM && p->is_new && p->role != ROLE_VOTER;
+    return s->may_restart && !may_have_only_copy && !may_be_joining;
+}
+
+static struct plan_host set_make_host(const struct set_state *s, size_t ordinal)
+{
+    const struct set_pod *p = &s->pods[ordinal];
+    struct plan_host h = {
+        .role = set_role_of(s, ordinal),
+        .is_reachable = true,
+        .is_installed = ordinal < s->replicas,
+        .has_data = ordinal < s->recorded,
+        /* Kubernetes starts the set's pods, and they join by themselves. */
+        .runs = p->exists || ordinal < s->replicas,
+        .serves = p->is_ready && !p->is_terminating,
+    };
+    /* Only an operator promotes a standby. */
+    h.wanted = ordinal >= s->wanted     ? ROLE_NONE
+               : h.role == ROLE_STANDBY ? ROLE_STANDBY
+                                        : ROLE_VOTER;
+    h.is_down =
+        s->contact == SET_ANSWERED && h.role && !p->is_healthy && !p->is_ready;
+    h.is_revoked = !h.wanted && !h.role && !set_is_next_to_go(s, ordinal);
+    h.is_outdated =
+        p->is_outdated && !p->is_terminating && set_may_restart(s, p);
+    return h;
+}
+
+void set_make_view(const struct set_state *s, struct plan_view *ret)
+{
+    *ret = (struct plan_view){.has_quorum = s->contact != SET_NO_QUORUM,
+                              .is_split = s->is_split,
+                              .has_existed = true};
+    while (ret->count < SET_PODS_MAX) {
+        ret->hosts[ret->count] = set_make_host(s, set_reverse(ret->count));
+        ret->count++;
+    }
+    for (size_t i = 0; i < s->other_voters && ret->count < MEMBERS_MAX; i++) {
+        ret->hosts[ret->count++] =
+            (struct plan_host){.wanted = ROLE_VOTER,
+                               .role = ROLE_VOTER,
+                               .is_reachable = true,
+                               .has_data = true,
+                               .runs = true,
+                               .serves = true,
+                               .is_down = i < s->other_voters_down};
+    }
+    size_t voters = 0;
+    bool all_serve = true;
+    for (const struct plan_host *h = ret->hosts; h < ret->hosts + ret->count;
+         h++) {
+        voters += h->role == ROLE_VOTER;
+        all_serve &= h->role != ROLE_VOTER || (h->serves && !h->is_down);
+    }
+    /* Without a quorum there is nothing to interrupt, and a cluster without a
+     * spare voter could otherwise never be upgraded. */
+    ret->allows_downtime =
+        !ret->has_quorum || (voters + s->has_witness < 3 && all_serve);
+}
