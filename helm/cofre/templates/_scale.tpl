@@ -40,7 +40,7 @@ own, users control the restarts. */}}
 {{- $given := .Values.updateStrategy | default dict -}}
 {{- $rolling := $given.rollingUpdate | default dict -}}
 {{- if and (include "cofre.hasReconciler" .) (ne (toString $given.type) "OnDelete") (not $rolling.partition) -}}
-{{- dict "type" "RollingUpdate" "rollingUpdate" (set (deepCopy $rolling) "partition" 1000) | toYaml -}}
+{{- dict "type" "RollingUpdate" "rollingUpdate" (dict "partition" 1000) | toYaml -}}
 {{- else -}}
 {{- toYaml .Values.updateStrategy -}}
 {{- end -}}

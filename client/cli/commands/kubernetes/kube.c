@@ -67,9 +67,9 @@ struct kube_response kube_send(struct cli *x, struct arena *arena,
         arena_printf(arena, "Authorization: Bearer %s",
                      kube_read_credential(x, arena, "token")),
         "Accept: application/json",
-        strcmp(method, "PATCH") == 0
-            ? "Content-Type: application/merge-patch+json"
-            : "Content-Type: application/json",
+        strcmp(method, "PATCH") != 0 ? "Content-Type: application/json"
+        : json_is_array(body) ? "Content-Type: application/json-patch+json"
+                              : "Content-Type: application/merge-patch+json",
         NULL};
     const struct http_request request = {
         .method = method,

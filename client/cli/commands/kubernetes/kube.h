@@ -26,8 +26,9 @@ struct kube_response {
 };
 
 /* `path` is relative to the pod's namespace, such as "pods/cofre-0". `body` may
- * be NULL; for PATCH, it is a JSON merge patch. Takes the reference to `body`.
- * Texts are in `arena`. Exits the process outside a pod. */
+ * be NULL; for PATCH, an array is a JSON patch, and an object a merge patch.
+ * Takes the reference to `body`. Texts are in `arena`. Exits the process
+ * outside a pod. */
 struct kube_response kube_send(struct cli *x, struct arena *arena,
                                const char *method, const char *path,
                                json_t *body);

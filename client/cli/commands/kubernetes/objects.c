@@ -19,16 +19,16 @@ static struct kube_response objects_send(struct reconciler *r,
                      arena_printf(&r->round, "%s/%s", kind, name), body);
 }
 
-/* An object that is to be deleted may already be gone. */
+/* An object that is to be deleted may already be gone, or replaced. */
 static const char *objects_change(struct reconciler *r, const char *method,
                                   const char *kind, const char *name,
                                   json_t *body)
 {
     struct kube_response response = objects_send(r, method, kind, name, body);
     json_decref(response.object);
-    return response.status == KUBE_NOT_FOUND && strcmp(method, "DELETE") == 0
-               ? NULL
-               : response.error;
+    bool is_gone =
+        response.status == KUBE_NOT_FOUND || response.status == KUBE_CONFLICT;
+    return is_gone && strcmp(method, "DELETE") == 0 ? NULL : response.error;
 }
 
 static size_t objects_number(const json_t *object, const char *path)
@@ -208,15 +208,32 @@ const char *reconciler_read_password(struct reconciler *r)
 
 /* ---- changing ---- */
 
-/* Takes the reference to `spec`. */
-static const char *objects_patch_set(struct reconciler *r, json_t *spec,
-                                     const char *annotation, const char *value)
+static json_t *objects_operation(const char *op, const char *path,
+                                 json_t *value)
 {
+    return json_pack("{s:s, s:s, s:o?}", "op", op, "path", path, "value",
+                     value);
+}
+
+/* Sets a field and an annotation, and takes the reference to `value`. The
+ * resourceVersion is no precondition, because it changes with the status. */
+static const char *objects_patch_set(struct reconciler *r, const char *path,
+                                     json_t *value, const char *annotation,
+                                     const char *text)
+{
+    json_t *generation = kube_find(r->set, "metadata.generation");
+    json_t *before = kube_find(r->set, "metadata.annotations");
+    json_t *after = before ? json_copy(before) : json_object();
+    json_object_set_new(after, annotation, json_string(text));
     const char *error = objects_change(
         r, "PATCH", "statefulsets", r->name,
-        json_pack("{s:{s:s, s:{s:s}}, s:o}", "metadata", "resourceVersion",
-                  kube_text(r->set, "metadata.resourceVersion"), "annotations",
-                  annotation, value, "spec", spec));
+        json_pack("[o, o, o, o]",
+                  objects_operation("test", "/metadata/generation",
+                                    json_incref(generation)),
+                  objects_operation("test", "/metadata/annotations",
+                                    json_incref(before)),
+                  objects_operation("add", "/metadata/annotations", after),
+                  objects_operation("add", path, value)));
     /* A server-side apply, as in Helm 4, fails on a field that another manager
      * has changed, so the fields are given back to their owners. */
     json_t *owners = kube_find(r->set, "metadata.managedFields");
@@ -232,21 +249,22 @@ const char *reconciler_scale(struct reconciler *r, size_t replicas,
                              size_t wanted)
 {
     return objects_patch_set(
-        r, json_pack("{s:i}", "replicas", (int)replicas), RECONCILER_SCALE_DOWN,
+        r, "/spec/replicas", json_integer((json_int_t)replicas),
+        RECONCILER_SCALE_DOWN,
         wanted < replicas ? arena_printf(&r->round, "%zu:%zu", replicas, wanted)
                           : "");
 }
 
 static json_t *objects_partition(size_t partition)
 {
-    return json_pack("{s:{s:s, s:{s:i}}}", "updateStrategy", "type",
-                     "RollingUpdate", "rollingUpdate", "partition",
-                     (int)partition);
+    return json_pack("{s:s, s:{s:i}}", "type", "RollingUpdate", "rollingUpdate",
+                     "partition", (int)partition);
 }
 
 const char *reconciler_hold_pods(struct reconciler *r)
 {
-    return objects_patch_set(r, objects_partition(RECONCILER_HOLD_PARTITION),
+    return objects_patch_set(r, "/spec/updateStrategy",
+                             objects_partition(RECONCILER_HOLD_PARTITION),
                              RECONCILER_REPLACING, "");
 }
 
@@ -260,12 +278,12 @@ const char *reconciler_replace_pod(struct reconciler *r, size_t ordinal)
         const struct set_pod *above = &r->state.pods[i];
         is_highest &= !above->is_outdated || above->is_terminating;
     }
-    json_t *spec = is_highest ? objects_partition(ordinal)
-                              : json_pack("{s:{s:s, s:n}}", "updateStrategy",
-                                          "type", "OnDelete", "rollingUpdate");
     const char *error =
-        objects_patch_set(r, spec, RECONCILER_REPLACING, p->name);
-    if (error || is_highest) {
+        objects_patch_set(r, "/spec/updateStrategy",
+                          is_highest ? objects_partition(ordinal)
+                                     : json_pack("{s:s}", "type", "OnDelete"),
+                          RECONCILER_REPLACING, p->name);
+    if (error) {
         return error;
     }
     return objects_change(
