@@ -87,7 +87,7 @@ uids() {
     wait_for 60 has_voters cofre-0 3
     take_down cofre-0
     run ! "$HELM" -n "$NS" rollback cofre "$revision"
-    has "$output" "some of the voters that remain are down"
+    has "$(kube logs job/cofre-rollback)" "cannot remove pods now: wait for cofre-0"
     is 3 "$(replicas_of cofre)"
     nothing_lost cofre-1
     "$HELM" -n "$NS" rollback cofre $((revision + 1))

@@ -92,7 +92,7 @@ teardown() {
     uid=$(uid_of cofre-2)
     break_pods cofre-0
     chart upgrade cofre --set replicas=1,updateStrategy.type=OnDelete
-    wait_for 120 reconciler_says "remove the member cofre-2: some of the voters that remain are down"
+    wait_for 120 reconciler_says "wait for cofre-0"
     is "3 $uid" "$(replicas_of cofre) $(uid_of cofre-2)"
     writes_go_on
     # The reconciler replaces the broken pod, and then completes the change.

@@ -32,9 +32,11 @@ metadata:
   name: {{ include "cofre.name" . }}-rollback
   namespace: {{ toYaml .Release.Namespace }}
   labels: {{- include "cofre.labels" . | nindent 4 }}
-  {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" "helm.sh/hook-output-log-policy" "hook-failed")) }}
+  {{- include "cofre.annotations" (list . (dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed")) }}
 spec:
   {{- include "cofre.jobLimits" (list . 0) | nindent 2 }}
+  # Helm does not uninstall a failed hook.
+  ttlSecondsAfterFinished: 86400
   template:
     {{- include "cofre.reconcilerPod" (dict "context" . "name" "rollback" "flags" (list (print "--shrink-to=" (include "cofre.heldReplicas" .)))) | nindent 4 }}
 {{- end }}

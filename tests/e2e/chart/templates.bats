@@ -61,7 +61,7 @@ load ../chart
     local count
     for count in 1 3 5; do
         render --set "replicas=$count" -s templates/statefulset.yaml |
-            grep -v '^  replicas:' >"$BATS_TEST_TMPDIR/$count"
+            grep -vE '^  replicas:|^    cofre/release:' >"$BATS_TEST_TMPDIR/$count"
     done
     cmp "$BATS_TEST_TMPDIR/1" "$BATS_TEST_TMPDIR/3"
     cmp "$BATS_TEST_TMPDIR/3" "$BATS_TEST_TMPDIR/5"
@@ -141,7 +141,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     all=$(tls client useAutoTLS=true)
     has "$all" "- --auto-tls"
     has "$all" ETCDCTL_INSECURE_SKIP_TLS_VERIFY
-    run ! grep -E "secretName|-file=|client-cert-auth" <<<"$all"
+    run ! grep -E "secretName|(cert|key|ca|crl)-file=|client-cert-auth" <<<"$all"
     # Without a CA in the secret, clients need no certificate.
     run ! grep trusted-ca-file <<<"$(tls client existingSecret=web)"
     all=$(tls peer existingSecret=inner enableAuthentication=true)
@@ -192,7 +192,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     has "$output" --trusted-ca-file=/certificates/peer/ca.crt
     has "$output" --peer-crl-file=/certificates/peer/crl
     is 1 "$(grep -c ETCDCTL_PASSWORD <<<"$output")"
-    is true "$(jq '[.. | .env? // empty | from_entries] | length == 5 and
+    is true "$(jq '[.. | .env? // empty | from_entries] | length == 6 and
         all(.ETCDCTL_CERT == "/certificates/client/peer.pem" and .ETCDCTL_USER == null)' <<<"$output")"
     refuses "and auth.peer.allowedHostname" "$values,auth.peer.allowedHostname="
     refuses "the same existingSecret" "$values,auth.peer.existingSecret=other"
@@ -227,7 +227,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     run -0 render --set backup.enabled=true,backup.follow=true,backup.every=30m
     has "$(grep -A2 -- '- --every' <<<"$output" | xargs)" "--every - 30m - --follow"
     is 0 "$(grep -cE '^kind: (CronJob|Job)$' <<<"$output")"
-    is 1 "$(grep -c '^kind: Deployment$' <<<"$output")"
+    is 2 "$(grep -c '^kind: Deployment$' <<<"$output")" # with the reconciler
     run render --set backup.enabled=true,backup.every=hourly
     [ "$status" != 0 ]
 }

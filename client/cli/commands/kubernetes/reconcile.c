@@ -213,9 +213,14 @@ static void reconcile_report(struct cli *x, struct reconcile_outcome outcome,
 }
 
 /* Process 1 ignores signals that have no handler. */
-static void reconcile_on_signal(int number)
+static void reconcile_on_stop(int number)
 {
-    _exit(128 + number);
+    _exit(0);
+}
+
+static void reconcile_on_interruption(int number)
+{
+    _exit(CLI_EXIT_INTERRUPTED);
 }
 
 static void reconcile_run(struct cli *x, int argc, char **argv)
@@ -228,7 +233,8 @@ static void reconcile_run(struct cli *x, int argc, char **argv)
     bool is_shrinking = pflag_int(&x->flags, "shrink-to") != 0;
     cli_begin(x, CLI_TEXT_ONLY);
     log_setup(LOG_LEVEL_INFO, LOG_JSON, STDERR_FILENO);
-    signal(SIGTERM, reconcile_on_signal);
+    signal(SIGTERM,
+           is_shrinking ? reconcile_on_interruption : reconcile_on_stop);
     arena_init(&r.round);
     for (uint64_t step_ms = clock_rough_ms();; reconcile_end_round(&r)) {
         struct reconcile_outcome outcome = reconcile_round(&r);
