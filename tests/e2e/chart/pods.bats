@@ -52,7 +52,7 @@ render_pod() { # SETTING,... [FLAG...]
     sed -n 's/^  initial-cluster: /ETCD_INITIAL_CLUSTER=/p' set.yaml >>variables
 }
 
-run_pods() { # NUMBER...
+start_pods() { # NUMBER...
     local i args volume
     mkdir -p secret credentials snapshot
     for i; do
@@ -70,6 +70,10 @@ run_pods() { # NUMBER...
             -v "$PWD/credentials:/var/run/secrets/kubernetes.io/serviceaccount:ro" \
             "$COFRE_IMAGE" cofre-pod t-cofre "${args[@]}" >/dev/null
     done
+}
+
+run_pods() { # NUMBER...
+    start_pods "$@"
     grep -q ^COFRE_STANDBY_OF= variables || wait_for 60 in_pod 0 etcdctl put /x 1
 }
 
@@ -103,6 +107,10 @@ stop_pods() { # NUMBER...
 
 has_voters() { # COUNT
     is "$1" "$(in_pod 0 etcdctl member list | grep -c "started.*, false")"
+}
+
+has_logged() { # NUMBER PATTERN
+    docker logs "$TAG-$1" 2>&1 | grep "$2"
 }
 
 in_pod() { # NUMBER WORD...
@@ -243,6 +251,36 @@ was_asked() { # COUNT
     run ! grep although hook.log
 }
 
+# bats test_tags=safety
+@test "a surplus pod that the quorum needs keeps serving, even if its password is outdated" {
+    local leaving
+    render_pod replicas=3,auth.rbac.create=true,auth.rbac.rootPassword=r00t
+    echo ETCDCTL_PASSWORD=r00t >>variables
+    pods_ask
+    replicas_are 3
+    run_pods 0 1 2
+    in_pod 0 cofrectl member ok-to-stop --wait 120
+    docker exec -i "$TAG-0" cofrectl user passwd root --interactive=false <<<changed
+    docker stop "$TAG-0"
+    replicas_are 1
+    stop_pods 1 >hook.log 3>&- &
+    leaving=$!
+    wait_for 30 grep -q "serving until" hook.log
+    docker kill "$TAG-1"
+    wait "$leaving" || true
+}
+
+# bats test_tags=safety
+@test "a single pod without data waits for the pods that may still be members" {
+    render_pod replicas=1
+    pods_ask
+    replicas_are 1
+    echo COFRE_POSSIBLE_MEMBERS=3 >>variables
+    start_pods 0
+    wait_for 30 has_logged 0 "waiting.*t-cofre-2"
+    run ! in_pod 0 etcdctl --command-timeout=1s put /x 1
+}
+
 # Without a security context the node's log belongs to root.
 # bats test_tags=safety
 @test "a preStop hook without write access to the node's log still works" {
@@ -380,7 +418,7 @@ is_backed_up() { # TEXT
     local once='"spec": {"accessModes": ["ReadWriteOnce"]}'
     kinds_are() { # NUMBER OF JOBS AND CLAIMS, NUMBER OF MOUNTS, FLAG...
         render --set "$values" --dry-run=server "${@:3}" >all.yaml
-        is "$1" "$(grep -cE '^kind: (Job|PersistentVolumeClaim)$' all.yaml)"
+        is "$1" "$(grep -c '^# Source: .*/restore.yaml' all.yaml)"
         is "$2" "$(grep -c 'claimName: c,' all.yaml)"
     }
     api_objects_start
@@ -388,6 +426,7 @@ is_backed_up() { # TEXT
     kinds_are 0 1
     api_has PersistentVolumeClaim c "$once"
     kinds_are 3 1
+    has "$(render --set "$values" --dry-run=server -s templates/restore.yaml)" "activeDeadlineSeconds: 7200"
     # An earlier job has failed.
     api_has PersistentVolumeClaim data-t-cofre-0 "$once"
     kinds_are 2 1
