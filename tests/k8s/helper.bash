@@ -65,10 +65,11 @@ upgrade() { # RELEASE FLAG...
     ready "$1"
 }
 
+# The reconciler comes first, because "rollout status" fails while it replaces a pod out of order.
 ready() { # RELEASE
-    kube rollout status --timeout=300s "statefulset/$1" || return
     [ -z "$(kube get deployment "$1-reconciler" --ignore-not-found -o name)" ] ||
-        kube rollout status --timeout=600s "deployment/$1-reconciler"
+        kube rollout status --timeout=900s "deployment/$1-reconciler" || return
+    kube rollout status --timeout=300s "statefulset/$1"
 }
 
 on() { # POD WORD...

@@ -82,7 +82,7 @@ do_bad_tag() {
 
 # Nothing can protect a single pod from a flag with which it does not start.
 do_bad_flag() {
-    pick 3 5
+    if [ "$count" = 1 ]; then pick 3 5; else pick 1 3 5; fi
     count=$picked
     helm_upgrade 'extraArgs={--mistyped}'
     correction=helm_upgrade

@@ -55,6 +55,14 @@ uids() {
     nothing_lost cofre-1
 }
 
+@test "a scale-down with a mistyped flag removes no member" {
+    change --set 'replicas=1,extraArgs={--mistyped}'
+    wait_for 120 reconciler_says "wait for cofre-0"
+    is 3 "$(replicas_of cofre)"
+    nothing_lost cofre-1
+    change --set replicas=3 --set-json 'extraArgs=[]' --wait
+}
+
 @test "kubectl scale with a pod down loses no claim, and the reconciler restores the quorum" {
     take_down cofre-0
     kube scale statefulset cofre --replicas=1
@@ -122,6 +130,13 @@ uids() {
         kube diff --server-side -f -
     is "" "$(kube get statefulset cofre-applied --show-managed-fields -o json |
         jq -r '.metadata.managedFields[] | select(.operation != "Apply" and .subresource != "status").manager')"
+}
+
+@test "a rollback from a revision without a reconciler works" {
+    install cofre-back --set replicas=1,auth.rbac.create=true,auth.rbac.rootPassword=secret
+    chart upgrade cofre-back --set replicas=1,reconciler.enabled=false
+    "$HELM" -n "$NS" rollback cofre-back 1 --wait
+    "$HELM" -n "$NS" uninstall cofre-back
 }
 
 @test "upgrades continue after authentication was enabled without the chart" {

@@ -67,7 +67,7 @@ activeDeadlineSeconds: {{ . }}
 
 {{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
-serviceAccountName, usesAPI, endpoints, readyFile, and metricsPort, which also serves its health. */}}
+serviceAccountName, usesAPI, endpoints, readyPort, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
@@ -109,10 +109,10 @@ spec:
       readinessProbe:
         httpGet: { path: /health, port: {{ . }} }
       {{- end }}
-      {{- with .readyFile }}
+      {{- with .readyPort }}
       readinessProbe:
-        exec: { command: [sh, -c, test -e {{ . }}] }
-        periodSeconds: 3
+        httpGet: { path: /ready, port: {{ . }} }
+        periodSeconds: 2
         timeoutSeconds: 8
         failureThreshold: 1
       {{- end }}
@@ -161,12 +161,14 @@ spec:
     configMapKeyRef:
       name: {{ toYaml $name }}
       key: initial-cluster
+{{- if include "cofre.hasReconciler" . }}
 - name: COFRE_POSSIBLE_MEMBERS
   valueFrom:
     configMapKeyRef:
       name: {{ toYaml $name }}
       key: possible-members
       optional: true
+{{- end }}
 # For cofrectl in this pod, whose own file system is read-only.
 - { name: TMPDIR, value: /var/lib/cofre }
 {{- if and (not .Values.auth.peer.secureTransport) (include "cofre.allowsPlaintext" .) }}

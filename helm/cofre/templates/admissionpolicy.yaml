@@ -5,7 +5,7 @@
 {{- end }}
 {{- $set := include "cofre.name" . }}
 {{- $name := printf "%s.%s" $set .Release.Namespace }}
-{{- $user := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "cofre.reconcilerName" .) }}
+{{- $account := printf "system:serviceaccount:%s:%s" .Release.Namespace $set }}
 {{- $remedy := printf "kubectl -n %s annotate --overwrite statefulset %s cofre/scale-down=" .Release.Namespace $set }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -34,7 +34,9 @@ spec:
     - { name: after, expression: "has(object.spec.replicas) ? object.spec.replicas : 0" }
   validations:
     # Without replicas, the pods stop and remain members.
-    - expression: variables.after == 0 || variables.after >= variables.before || request.userInfo.username == '{{ $user }}'
+    - expression: >-
+        variables.after == 0 || variables.after >= variables.before ||
+        request.userInfo.username in ['{{ $account }}-reconciler', '{{ $account }}-rollback']
       messageExpression: >-
         'members must leave before their pods are deleted; use helm upgrade, or run: {{ $remedy }}'
         + string(variables.before) + ':' + string(variables.after)

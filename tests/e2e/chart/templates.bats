@@ -141,7 +141,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
     all=$(tls client useAutoTLS=true)
     has "$all" "- --auto-tls"
     has "$all" ETCDCTL_INSECURE_SKIP_TLS_VERIFY
-    run ! grep -E "secretName|(cert|key|ca|crl)-file=|client-cert-auth" <<<"$all"
+    run ! grep -E "secretName|-file=|client-cert-auth" <<<"$all"
     # Without a CA in the secret, clients need no certificate.
     run ! grep trusted-ca-file <<<"$(tls client existingSecret=web)"
     all=$(tls peer existingSecret=inner enableAuthentication=true)

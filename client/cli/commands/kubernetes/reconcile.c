@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "reconciler.h"
 
@@ -18,6 +17,9 @@ enum {
     BUSY_MS = 20000,        /* after a step */
     SHRINK_WAIT_MS = 90000, /* for each step */
 };
+
+static const char reconcile_superseded[] =
+    "the release has changed; its new reconciler takes over";
 
 struct reconcile_outcome {
     const char *done;    /* NULL: no step was taken */
@@ -125,6 +127,10 @@ static struct reconcile_outcome reconcile_plan(struct reconciler *r)
     }
     const struct plan_step *next = plan_next(plan);
     const struct plan_step *step = next ? next : plan->steps;
+    /* The new values may not work, which must show before a member leaves. */
+    if (r->is_superseded && step->action != PLAN_START) {
+        return (struct reconcile_outcome){.waiting = reconcile_superseded};
+    }
     const char *text = reconcile_describe(r, step);
     const char *refusal = next ? reconcile_take(r, step)
                                : reconcile_obstacle_text(step->obstacle);
@@ -150,6 +156,7 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
     }
     if (shrink_to) {
         s->wanted = shrink_to;
+        s->recorded = s->replicas; /* the claims are left to the reconciler */
         s->may_restart = r->is_superseded = r->is_replacing = false;
     }
     bool has_work = s->recorded > s->wanted, are_all_created = true;
@@ -165,16 +172,15 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
         return (struct reconcile_outcome){
             .waiting = error ? error : "a pod has just been replaced"};
     }
-    if (has_work) {
+    if (r->is_superseded ? s->recorded > s->replicas : has_work) {
         return reconcile_plan(r);
     }
     r->unanswered_ms = 0;
     return (struct reconcile_outcome){
-        .waiting =
-            r->is_superseded
-                ? "the release has changed; its new reconciler takes over"
-            : unready ? arena_printf(&r->round, "%s is not ready", unready)
-                      : NULL};
+        .waiting = r->is_superseded ? reconcile_superseded
+                   : unready
+                       ? arena_printf(&r->round, "%s is not ready", unready)
+                       : NULL};
 }
 
 static void reconcile_end_round(struct reconciler *r)
@@ -191,11 +197,9 @@ static void reconcile_end_round(struct reconciler *r)
 }
 
 /* Logs a change of the outcome. `last`: the previous one. */
-static void reconcile_report(struct cli *x, struct reconcile_outcome outcome,
-                             struct buf *last)
+static void reconcile_report(struct reconcile_outcome outcome, struct buf *last)
 {
     const char *text = outcome.waiting ? outcome.waiting : "up to date";
-    const char *path = pflag_text(&x->flags, "ready-file");
     if (outcome.done) {
         log_info("took a step", LOG_STR("step", text));
     } else if (strcmp(text, buf_text(last)) != 0 && outcome.waiting) {
@@ -205,11 +209,7 @@ static void reconcile_report(struct cli *x, struct reconcile_outcome outcome,
     }
     last->size = 0;
     buf_append_str(last, text);
-    if (outcome.waiting) {
-        unlink(path);
-    } else if (*path && access(path, F_OK) != 0 && file_mark(path) != 0) {
-        cli_exit(CLI_EXIT_IO, "cannot create %s", path);
-    }
+    reconciler_set_ready(outcome.waiting == NULL);
 }
 
 /* Process 1 ignores signals that have no handler. */
@@ -235,10 +235,15 @@ static void reconcile_run(struct cli *x, int argc, char **argv)
     log_setup(LOG_LEVEL_INFO, LOG_JSON, STDERR_FILENO);
     signal(SIGTERM,
            is_shrinking ? reconcile_on_interruption : reconcile_on_stop);
+    uint16_t port = (uint16_t)pflag_int(&x->flags, "ready-port");
+    const char *error = port ? reconciler_serve_probe(port) : NULL;
+    if (error) {
+        cli_exit(CLI_EXIT_IO, "%s", error);
+    }
     arena_init(&r.round);
     for (uint64_t step_ms = clock_rough_ms();; reconcile_end_round(&r)) {
         struct reconcile_outcome outcome = reconcile_round(&r);
-        reconcile_report(x, outcome, &last);
+        reconcile_report(outcome, &last);
         step_ms = outcome.done ? clock_rough_ms() : step_ms;
         uint64_t waited_ms = clock_rough_ms() - step_ms;
         if (is_shrinking && !outcome.waiting) {
@@ -272,11 +277,12 @@ const struct cli_command cli_reconcile = {
              "key of the password in --password-secret"},
             {"password-secret", PFLAG_STRING, "",
              "Secret from which the password is read before each login"},
-            {"ready-file", PFLAG_STRING, "",
-             "file that exists while all pods are ready and up to date"},
+            {"ready-port", PFLAG_INT, "0",
+             "HTTP port that responds with 200 while all pods are ready and up "
+             "to date"},
             {"release", PFLAG_STRING, "",
-             "restart pods only while the annotation " RECONCILER_RELEASE
-             " has this value"},
+             "restart and remove pods only while the "
+             "annotation " RECONCILER_RELEASE " has this value"},
             {"shrink-to", PFLAG_INT, "0",
              "only remove pods until this many remain, and then exit"},
             {NULL}},

@@ -65,4 +65,9 @@ const char *reconciler_ask_cluster(struct reconciler *r);
 const char *reconciler_check_stop(struct reconciler *r);
 const char *reconciler_remove_member(struct reconciler *r, size_t ordinal);
 
+/* ---- ready.c ---- */
+/* Starts a thread that answers the kubelet. */
+const char *reconciler_serve_probe(uint16_t port);
+void reconciler_set_ready(bool is_ready);
+
 #endif

@@ -1,0 +1,23 @@
+{{- include "cofre.settle" . -}}
+{{- if include "cofre.holdsReplicas" . }}
+{{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $flags := list (print "--shrink-to=" (include "cofre.heldReplicas" .)) }}
+{{- /* The revision from which Helm rolls back may have no reconciler. */}}
+{{- include "cofre.reconcilerAccount" (list . "rollback" (merge (dict "helm.sh/hook-weight" "-1") $hook)) }}
+---
+# A rollback applies the number of replicas that was stored with this revision, so the surplus
+# members must have left by then.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "cofre.name" . }}-rollback
+  namespace: {{ toYaml .Release.Namespace }}
+  labels: {{- include "cofre.labels" . | nindent 4 }}
+  {{- include "cofre.annotations" (list . (merge (dict "helm.sh/hook-output-log-policy" "hook-failed") $hook)) }}
+spec:
+  {{- include "cofre.jobLimits" (list . 0) | nindent 2 }}
+  # Helm does not uninstall a failed hook.
+  ttlSecondsAfterFinished: 86400
+  template:
+    {{- include "cofre.reconcilerPod" (dict "context" . "name" "rollback" "flags" $flags) | nindent 4 }}
+{{- end }}
