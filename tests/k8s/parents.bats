@@ -80,6 +80,8 @@ objects() { # RELEASE CHART ALIAS... -- FLAG...
     ready old-cofre
     writer_start old-cofre
     uid=$(uid_of old-cofre-0)
+    # As the upgrade notes say.
+    kube label pod old-cofre-{0,1,2} cofre-cluster=old-cofre
     objects old "$ROOT/helm/cofre" etcd -- | kube apply -f -
     ready old-cofre
     is_another old-cofre-0 "$uid"

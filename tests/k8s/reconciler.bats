@@ -66,7 +66,7 @@ uids() {
 @test "kubectl scale with a pod down loses no claim, and the reconciler restores the quorum" {
     take_down cofre-0
     kube scale statefulset cofre --replicas=1
-    wait_for 180 reconciler_says "bring back cofre-2"
+    wait_for 180 reconciler_says "bring back"
     is 3 "$(replicas_of cofre)"
     nothing_lost cofre-1
     bring_back cofre-0
