@@ -332,16 +332,14 @@ $(BENCH_METERED): $(BUILD)/rel/tests/bench/meter.o
 $(BUILD)/bench/kubernetes $(BUILD)/bench/objects: $(patsubst %,$(BUILD)/rel/tests/bench/kube_%.o,compact objects store watch)
 $(BUILD)/bench/load $(BUILD)/bench/gap $(BENCH_METERED): $(BUILD)/bench/%: $(BUILD)/rel/tests/bench/%.o $(call archives,rel,grpc proto)
 	$(call link,rel,$(CLIENT_LIBS))
-# The Go programs. Go verifies the modules with its checksum database. The Lock RPC's stubs are in etcd's server module.
-$(BUILD)/bench/client: private ETCD_MODULES := client
+# The Go programs of tests/go.mod. The Lock RPC's stubs are in etcd's server module.
+GO_BUILD_FLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false
 $(BUILD)/bench/client: $(wildcard tests/bench/client/*.go)
-$(BUILD)/parity: private ETCD_MODULES := client server
 $(BUILD)/parity: $(wildcard tests/parity/*.go)
-$(BUILD)/bench/client $(BUILD)/parity:
+$(BUILD)/tls/chains: $(wildcard tests/tls/chains/*.go)
+$(addprefix $(BUILD)/,bench/client parity tls/chains): $(BUILD)/%: tests/go.mod tests/go.sum
 	$(SAY) GO $@
-	$(Q)mkdir -p $@.go && rm -f $@.go/*.go && cp $^ $@.go && cd $@.go && export CGO_ENABLED=0 GOFLAGS='-mod=mod -buildvcs=false' && \
-	    { [ -f go.sum ] || { rm -f go.mod && go mod init $(@F) && go get $(ETCD_MODULES:%=go.etcd.io/etcd/%/v3@v3.7.4); } 2>&1 | sed '/^go: \(added\|creating\|downloading\|to add\)/d; /go mod tidy/d'; } && \
-	    go vet -trimpath -gcflags=all=-dwarf=false . && go build -trimpath -gcflags=all=-dwarf=false -o ../$(@F) .
+	$(Q)export CGO_ENABLED=0 && go -C tests vet $(GO_BUILD_FLAGS) ./$* && go -C tests build $(GO_BUILD_FLAGS) -o $(abspath $@) ./$* && touch $@
 $(BUILD)/bench/mvcc_store: $(BUILD)/rel/tests/bench/mvcc_store.o $(call archives,rel,mvcc)
 	$(call link,rel,-llmdb $(CRYPTO) -lpthread)
 $(BUILD)/bench/delay: $(BUILD)/rel/libbase.a
@@ -390,8 +388,5 @@ $(BUILD)/tls/hold: $(BUILD)/rel/tests/tls/hold.o $(call archives,rel,grpc proto)
 tls: all $(BUILD)/tls/probe $(TLS_CHAINS)
 	@BUILD=$(abspath $(BUILD)) CHAINS=$(CHAINS) SEED=$(SEED) tests/tls/matrix.sh "$(ROWS)"
 # Compares the verdicts on generated certificate chains with etcd's: make chains CHAINS=n SEED=first. `make tls` includes it.
-$(BUILD)/tls/chains: $(wildcard tests/tls/chains/*.go)
-	$(SAY) GO $@
-	$(Q)export CGO_ENABLED=0 && go vet $^ && go build -trimpath -o $@ $^
 chains: all $(TLS_CHAINS)
 	@BUILD=$(abspath $(BUILD)) CHAINS=$(CHAINS) SEED=$(SEED) tests/tls/chains.sh

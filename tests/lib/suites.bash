@@ -96,12 +96,12 @@ suite_hosts() { make -s test-hosts ON=ext4; }
 suite_hosts-other() { make -s test-hosts ON='xfs btrfs systemd gvisor'; }
 suite_instructions() { make -s instructions; }
 suite_system-calls() { make -s system-calls; }
-# The Go programs: their format, go vet, and that they compile.
+# The Go programs: their format, a tidy go.mod, go vet, and that they compile.
 suite_go() {
     if ! command -v go >/dev/null; then
         echo "left out: all, because go is not installed"
-    elif ! gofmt -l tests/bench/client tests/parity | grep . &&
-        make -s "${BUILD#"$PWD"/}"/{bench/client,parity}; then
+    elif ! gofmt -l tests | grep . && go -C tests mod tidy -diff &&
+        make -s "${BUILD#"$PWD"/}"/{bench/client,parity,tls/chains}; then
         echo "go: 1 passed, 0 failed"
     else
         return 1

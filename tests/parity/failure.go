@@ -39,14 +39,12 @@ func fail(k kind, format string, args ...any) *failure {
 
 // classify converts an error, which must not be nil.
 func classify(err error) *failure {
-	var known *failure
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*failure](err); ok {
 		// The wrapping errors say which part of the step failed.
 		return &failure{known.kind, strings.TrimSuffix(err.Error(), known.Error()) + known.detail}
 	}
 	code := status.Code(err)
-	var etcdError rpctypes.EtcdError
-	if errors.As(err, &etcdError) {
+	if etcdError, ok := errors.AsType[rpctypes.EtcdError](err); ok {
 		code = etcdError.Code()
 	}
 	switch {

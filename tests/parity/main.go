@@ -47,7 +47,7 @@ var modes = map[string]struct {
 
 func parseMemories(list string) ([]int, error) {
 	var memories []int
-	for _, word := range strings.Fields(list) {
+	for word := range strings.FieldsSeq(list) {
 		mib, err := strconv.Atoi(word)
 		if err != nil || mib < baseMemory/2 {
 			return nil, fmt.Errorf("memory must be a number of MiB, at least %d: %q", baseMemory/2, word)
@@ -60,7 +60,7 @@ func parseMemories(list string) ([]int, error) {
 func (s *suite) installServers() error {
 	paths := map[string]string{"cofre": *cofreFlag, "etcd": *etcdFlag}
 	ports := strings.Fields(*portsFlag)
-	for _, name := range strings.Fields(*serversFlag) {
+	for name := range strings.FieldsSeq(*serversFlag) {
 		if paths[name] == "" {
 			return fmt.Errorf("no binary for server %q; the servers are cofre and etcd", name)
 		}

@@ -134,7 +134,7 @@ func (c *certificate) extension(trait string) []byte {
 	trait, isCritical := strings.CutSuffix(trait, "!")
 	name, value, _ := strings.Cut(trait, "=")
 	list := func(one func(string) []byte) (all []byte) {
-		for _, text := range strings.Split(value, ",") {
+		for text := range strings.SplitSeq(value, ",") {
 			all = append(all, one(text)...)
 		}
 		return all

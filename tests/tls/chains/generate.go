@@ -22,14 +22,15 @@ type chain struct {
 }
 
 func (c *chain) String() string {
-	text := fmt.Sprintf("    %s, %s\n", c.host, tls.VersionName(c.version))
+	var text strings.Builder
+	fmt.Fprintf(&text, "    %s, %s\n", c.host, tls.VersionName(c.version))
 	for _, one := range c.sent {
-		text += fmt.Sprintln("    sent   ", one)
+		fmt.Fprintln(&text, "    sent   ", one)
 	}
 	for _, one := range c.trusted {
-		text += fmt.Sprintln("    trusted", one)
+		fmt.Fprintln(&text, "    trusted", one)
 	}
-	return text
+	return text.String()
 }
 
 type generator struct {
