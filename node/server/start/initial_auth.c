@@ -140,12 +140,24 @@ static bool initial_auth_has_happened(const struct node_initial_auth *s)
            (auth_is_on(auth) || auth_enable_count(auth) > s->enable_count);
 }
 
-bool node_initial_auth_has_applied_file(const struct node *n)
+static void initial_auth_finish(struct node_initial_auth *s)
 {
-    const struct node_initial_auth *s = n->initial_auth;
-    return access(n->paths.auth_marker, F_OK) == 0 ||
-           (s && s->marker && !n->repair.lacks_store &&
-            initial_auth_has_happened(s));
+    if (!auth_is_on(node_auth(s->node))) {
+        log_warn("an administrator has disabled authentication; to enable it, "
+                 "run: cofrectl auth enable",
+                 LOG_STR("setting", s->setting));
+    } else {
+        log_info("authentication is enabled", LOG_STR("setting", s->setting));
+    }
+    int number = s->marker ? file_mark(s->marker) : 0;
+    if (number) {
+        log_warn("cannot create the file; the next start will read --auth-file "
+                 "again",
+                 LOG_STR("path", s->marker),
+                 LOG_STR("error", strerror(number)));
+    }
+    api_require_auth(s->node->api, false);
+    node_initial_auth_free(s->node);
 }
 
 static void initial_auth_propose(struct node_initial_auth *s);
@@ -155,7 +167,12 @@ static void initial_auth_on_applied(struct replica_proposal *p, int err)
     struct node_initial_auth *s =
         container_of(p, struct node_initial_auth, proposal);
     s->is_waiting = false;
-    if (err == 0 && s->step && !initial_auth_has_happened(s)) {
+    if (err == 0 && initial_auth_has_happened(s)) {
+        /* By the next tick, an operator may have disabled it again, and a
+         * member that has only replayed both entries may have looked for
+         * markers. */
+        initial_auth_finish(s);
+    } else if (err == 0 && s->step) {
         s->step = s->step->next;
         initial_auth_propose(s);
     }
@@ -249,26 +266,6 @@ static void initial_auth_on_read(struct replica_read *rd, int err)
         loop_stop(s->node->loop);
     }
     buf_release(&why);
-}
-
-static void initial_auth_finish(struct node_initial_auth *s)
-{
-    if (!auth_is_on(node_auth(s->node))) {
-        log_warn("an administrator has disabled authentication; to enable it, "
-                 "run: cofrectl auth enable",
-                 LOG_STR("setting", s->setting));
-    } else {
-        log_info("authentication is enabled", LOG_STR("setting", s->setting));
-    }
-    int number = s->marker ? file_mark(s->marker) : 0;
-    if (number) {
-        log_warn("cannot create the file; the next start will read --auth-file "
-                 "again",
-                 LOG_STR("path", s->marker),
-                 LOG_STR("error", strerror(number)));
-    }
-    api_require_auth(s->node->api, false);
-    node_initial_auth_free(s->node);
 }
 
 /* A member with a new disk has no marker, but the others do. Their reports must

@@ -16,16 +16,12 @@
 #ifndef SERVER_INITIAL_AUTH_H
 #define SERVER_INITIAL_AUTH_H
 
-#include <stdbool.h>
-
 struct node;
 
 /* Checks the settings, before the node joins a cluster. Logs the error. */
 int node_initial_auth_load(struct node *n);
 /* Call it before the ports open, and then at every tick. */
 void node_initial_auth_step(struct node *n);
-/* Whether the marker exists, or is about to be written. */
-bool node_initial_auth_has_applied_file(const struct node *n);
 void node_initial_auth_free(struct node *n);
 
 #endif

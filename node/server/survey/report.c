@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/bug.h"
@@ -14,7 +15,6 @@
 #include "server/neighbours/neighbours.h"
 #include "server/peers/plaintext.h"
 #include "server/repair/repair.h"
-#include "server/start/initial_auth.h"
 #include "state.h"
 #include "survey.h"
 
@@ -305,7 +305,7 @@ Pbf__Report *report_own(struct node *n, struct arena *arena)
     if (node_lacks_peer_tls(n)) {
         r->plaintext_urls = n->config->initial_advertise_peer_urls.text;
     }
-    r->has_applied_auth_file = node_initial_auth_has_applied_file(n);
+    r->has_applied_auth_file = access(n->paths.auth_marker, F_OK) == 0;
     r->allows_plaintext = n->config->peer_allow_plaintext;
     r->disk = report_space(n, &records->disk,
                            records->disk_bytes - records->disk_free_bytes,
