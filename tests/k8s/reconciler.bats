@@ -57,7 +57,7 @@ uids() {
 
 @test "a scale-down with a mistyped flag removes no member" {
     change --set 'replicas=1,extraArgs={--mistyped}'
-    wait_for 120 reconciler_says "wait for cofre-0"
+    wait_for 120 reconciler_says "wait for cofre-2"
     is 3 "$(replicas_of cofre)"
     nothing_lost cofre-1
     change --set replicas=3 --set-json 'extraArgs=[]' --wait
@@ -101,6 +101,20 @@ uids() {
     "$HELM" -n "$NS" rollback cofre $((revision + 1))
     bring_back cofre-0
     ready cofre
+}
+
+@test "a rollback of a scale-up with a mistyped flag restarts no pod that stays" {
+    local uid
+    change --set replicas=1 --wait
+    change
+    uid=$(uid_of cofre-0)
+    change --set 'replicas=3,extraArgs={--mistyped}'
+    wait_for 120 has_lines 1 mistyped kube get pod cofre-2 -o 'jsonpath={.spec.containers[0].args}'
+    "$HELM" -n "$NS" rollback cofre --wait
+    is "$uid" "$(uid_of cofre-0)"
+    has_voters cofre-0 1
+    nothing_lost cofre-0
+    change --set replicas=3 --wait
 }
 
 @test "the admission policy rejects kubectl scale, and names a safe command" {

@@ -86,11 +86,18 @@ static const struct row rows[] = {
     {"v | -a -dt", 1, "", ""},
     {"v | -a -a", 1, "", "forget 2"},
     {"v | -a -a", 1, "split", ""},
-    {"vo vo vo |", 1, "", "restart 0"},
-    {"vd vo vo |", 1, "", ""},
+    {"vd v v |", 1, "", ""},
     {"v v v vd v |", 3, "", "remove 3"},
     {"v v v -d v |", 3, "", "leave 4"},
     {"s s |", 1, "main-site", "leave 1"},
+    /* A new template is tried while there is a spare voter. */
+    {"vo vo vo |", 1, "", "restart 2"},
+    {"vo v v |", 1, "", "restart 0"},
+    {"vo vo vd |", 1, "", ""},
+    {"vo vo vod |", 1, "", "replace 2"},
+    {"v -d -d |", 1, "", "retire 2"},
+    {"vo -d -d |", 1, "", "replace 0"},
+    {"vo vo vo vo vd |", 3, "", "remove 4"},
     /* Kubernetes has been told to delete members. */
     {"vo | vt vt", 1, "", "leave 2"},
     {"vod | vt vt", 1, "", "replace 0"},
@@ -150,7 +157,7 @@ static void check_plan(const struct set_state *s)
     size_t ordinal = set_ordinal_of(next);
     const struct set_pod *p = &s->pods[ordinal];
     if (next->action == PLAN_REPAIR || next->action == PLAN_RESTART) {
-        assert_true(p->is_outdated && ordinal < s->wanted);
+        assert_true(p->is_outdated && ordinal < s->replicas);
     } else if (next->action == PLAN_START) {
         assert_true(s->contact == SET_NO_QUORUM && ordinal >= s->replicas);
     } else {

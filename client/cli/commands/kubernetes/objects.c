@@ -245,6 +245,13 @@ static const char *objects_patch_set(struct reconciler *r, const char *path,
         json_pack("{s:{s:O}}", "metadata", "managedFields", owners));
 }
 
+const char *reconciler_supersede(struct reconciler *r)
+{
+    return objects_patch_set(r, "/spec/replicas",
+                             json_integer((json_int_t)r->state.replicas),
+                             RECONCILER_RELEASE, "");
+}
+
 const char *reconciler_scale(struct reconciler *r, size_t replicas,
                              size_t wanted)
 {

@@ -154,10 +154,17 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
     if (error || s->replicas <= shrink_to) {
         return (struct reconcile_outcome){.waiting = error};
     }
+    /* The running reconciler must not spread the values that a rollback is
+     * about to undo to the pods that remain. */
+    if (shrink_to && r->is_superseded) {
+        error = reconciler_supersede(r);
+        return (struct reconcile_outcome){
+            .waiting = error ? error : "the reconciler has been paused"};
+    }
     if (shrink_to) {
         s->wanted = shrink_to;
         s->recorded = s->replicas; /* the claims are left to the reconciler */
-        s->may_restart = r->is_superseded = r->is_replacing = false;
+        s->may_restart = r->is_replacing = false;
     }
     bool has_work = s->recorded > s->wanted, are_all_created = true;
     const char *unready = NULL;

@@ -51,7 +51,8 @@ struct reconciler {
 const char *reconciler_observe(struct reconciler *r);
 /* Sets the password flag from the Secret of --password-secret. */
 const char *reconciler_read_password(struct reconciler *r);
-/* These three fail if the set has changed since it was read. */
+/* These four fail if the set has changed since it was read. */
+const char *reconciler_supersede(struct reconciler *r);
 const char *reconciler_scale(struct reconciler *r, size_t replicas,
                              size_t wanted);
 const char *reconciler_replace_pod(struct reconciler *r, size_t ordinal);

@@ -1,5 +1,8 @@
 #include "set.h"
 
+/* With this many votes, one is not needed for a quorum. */
+enum { SPARE_VOTERS_MIN = 3 };
+
 /* The planner takes equal steps in the order of its hosts, and a StatefulSet
  * can only give up its highest pod. */
 static size_t set_reverse(size_t index)
@@ -52,6 +55,19 @@ static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
     return s->may_restart && !may_have_only_copy && !may_be_joining;
 }
 
+/* Fewer than three voters cannot survive a template that does not work, so the
+ * surplus ones stay until it has reached all others. */
+static bool set_is_wanted(const struct set_state *s, size_t ordinal)
+{
+    bool has_restarts = false;
+    for (size_t i = 0; i < s->wanted; i++) {
+        has_restarts |= s->may_restart && s->pods[i].is_outdated;
+    }
+    return ordinal < s->wanted ||
+           (has_restarts && ordinal < SPARE_VOTERS_MIN &&
+            ordinal < s->replicas && set_role_of(s, ordinal) == ROLE_VOTER);
+}
+
 static struct plan_host set_make_host(const struct set_state *s, size_t ordinal)
 {
     const struct set_pod *p = &s->pods[ordinal];
@@ -65,9 +81,9 @@ static struct plan_host set_make_host(const struct set_state *s, size_t ordinal)
         .serves = p->is_ready && !p->is_terminating,
     };
     /* Only an operator promotes a standby. */
-    h.wanted = ordinal >= s->wanted     ? ROLE_NONE
-               : h.role == ROLE_STANDBY ? ROLE_STANDBY
-                                        : ROLE_VOTER;
+    h.wanted = !set_is_wanted(s, ordinal) ? ROLE_NONE
+               : h.role == ROLE_STANDBY   ? ROLE_STANDBY
+                                          : ROLE_VOTER;
     h.is_down =
         s->contact == SET_ANSWERED && h.role && !p->is_healthy && !p->is_ready;
     h.is_revoked = !h.wanted && !h.role && !set_is_next_to_go(s, ordinal);
@@ -105,5 +121,6 @@ void set_make_view(const struct set_state *s, struct plan_view *ret)
     /* Without a quorum there is nothing to interrupt, and a cluster without a
      * spare voter could otherwise never be upgraded. */
     ret->allows_downtime =
-        !ret->has_quorum || (voters + s->has_witness < 3 && all_serve);
+        !ret->has_quorum ||
+        (voters + s->has_witness < SPARE_VOTERS_MIN && all_serve);
 }
