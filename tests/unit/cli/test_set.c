@@ -7,7 +7,7 @@
  * is ready, healthy and up to date. A bar follows the set's last replica.
  *
  *   o outdated   u running, but not ready   d down   a absent
- *   t terminating   n new
+ *   t terminating   n new   s running, but neither ready nor healthy
  */
 static struct set_pod pod_of(const char *word)
 {
@@ -17,8 +17,8 @@ static struct set_pod pod_of(const char *word)
         .role = (enum plan_role)(strchr(roles, word[0]) - roles),
         .exists = !strchr(flags, 'a'),
         .runs = !strpbrk(flags, "ad"),
-        .is_ready = !strpbrk(flags, "adu"),
-        .is_healthy = !strpbrk(flags, "ad"),
+        .is_ready = !strpbrk(flags, "adus"),
+        .is_healthy = !strpbrk(flags, "ads"),
         .is_terminating = strchr(flags, 't'),
         .is_outdated = strchr(flags, 'o'),
         .is_new = strchr(flags, 'n'),
@@ -77,6 +77,10 @@ static const struct row rows[] = {
     {"-ou -d -d |", 3, "no-quorum emptyDir", ""},
     /* New pods join before anything restarts. */
     {"vo loun -oun |", 3, "", ""},
+    {"vo vosn -oun |", 3, "", ""},
+    {"vo vodn -oun |", 3, "", ""},
+    {"vo vo vo -oun -oun |", 5, "", "replace 4"},
+    {"vo vos vo |", 3, "", "replace 1"},
     {"vo vo -od |", 3, "", "replace 2"},
     {"vo vo -d |", 3, "", ""},
     /* The member goes first, then the pod, and then its claim. */
@@ -143,6 +147,20 @@ static void each_situation_has_its_step(void **state)
     }
 }
 
+/* A running voter stops without a verdict only if the others are a quorum, or
+ * if the cluster is complete and still has no spare voter. */
+static void check_unasked_stop(const struct set_state *s,
+                               const struct set_pod *stopped)
+{
+    uint32_t voters = (uint32_t)s->other_voters, others = voters;
+    for (const struct set_pod *p = s->pods; p < s->pods + s->recorded; p++) {
+        voters += p->role == ROLE_VOTER;
+        others += p->role == ROLE_VOTER && p->is_healthy && p != stopped;
+    }
+    assert_true(others >= members_quorum(voters) ||
+                (stopped->is_ready && voters < 3));
+}
+
 static void check_plan(const struct set_state *s)
 {
     const struct plan *plan = plan_of(s);
@@ -156,6 +174,10 @@ static void check_plan(const struct set_state *s)
     }
     size_t ordinal = set_ordinal_of(next);
     const struct set_pod *p = &s->pods[ordinal];
+    if (next->action == PLAN_REPAIR && s->contact == SET_ANSWERED &&
+        p->role == ROLE_VOTER && p->runs) {
+        check_unasked_stop(s, p);
+    }
     if (next->action == PLAN_REPAIR || next->action == PLAN_RESTART) {
         assert_true(p->is_outdated && ordinal < s->replicas);
     } else if (next->action == PLAN_START) {
@@ -174,9 +196,9 @@ static void check_plan(const struct set_state *s)
 
 static void no_state_of_three_pods_deletes_a_member(void **state)
 {
-    static const char *const words[] = {"v",  "vo",  "vot", "vou", "vod",
-                                        "va", "lu",  "so",  "-",   "-od",
-                                        "-a", "-dt", "-u",  "-oun"};
+    static const char *const words[] = {"v",  "vo",  "vot", "vou",  "vod",
+                                        "va", "lu",  "so",  "-",    "-od",
+                                        "-a", "-dt", "-u",  "-oun", "vos"};
     static const char *const options[] = {"", "no-quorum", "blind",
                                           "main-site"};
     const size_t n = sizeof words / sizeof *words;

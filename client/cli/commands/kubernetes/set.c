@@ -36,6 +36,15 @@ static bool set_is_next_to_go(const struct set_state *s, size_t ordinal)
            (ordinal + 1 == s->recorded && !s->pods[ordinal].exists);
 }
 
+static size_t set_count_votes(const struct set_state *s)
+{
+    size_t votes = s->other_voters + s->has_witness;
+    for (size_t i = 0; i < SET_PODS_MAX; i++) {
+        votes += set_role_of(s, i) == ROLE_VOTER;
+    }
+    return votes;
+}
+
 static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
 {
     /* Pods that Kubernetes is already deleting leave by themselves, which
@@ -49,10 +58,25 @@ static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
     }
     bool may_have_only_copy =
         s->contact == SET_NO_QUORUM && !s->has_claims && p->runs;
-    /* It could become the second of two voters just before it stops. */
-    bool may_be_joining =
-        s->contact != SET_NO_QUORUM && p->is_new && p->role != ROLE_VOTER;
+    /* It could be the second of two voters by the time that it stops. */
+    bool may_be_joining = s->contact != SET_NO_QUORUM && p->is_new &&
+                          set_count_votes(s) < SPARE_VOTERS_MIN;
     return s->may_restart && !may_have_only_copy && !may_be_joining;
+}
+
+/* The planner stops such a member without asking. One that runs may vote even
+ * though it is not healthy, for example just after its promotion. */
+static bool set_is_down(const struct set_state *s, const struct set_pod *p)
+{
+    if (s->contact != SET_ANSWERED || !p->role || p->is_healthy ||
+        p->is_ready) {
+        return false;
+    }
+    size_t healthy = s->other_voters - s->other_voters_down + s->has_witness;
+    for (size_t i = 0; i < SET_PODS_MAX; i++) {
+        healthy += s->pods[i].role == ROLE_VOTER && s->pods[i].is_healthy;
+    }
+    return !p->runs || healthy >= members_quorum((uint32_t)set_count_votes(s));
 }
 
 /* Fewer than three voters cannot survive a template that does not work, so the
@@ -84,8 +108,7 @@ static struct plan_host set_make_host(const struct set_state *s, size_t ordinal)
     h.wanted = !set_is_wanted(s, ordinal) ? ROLE_NONE
                : h.role == ROLE_STANDBY   ? ROLE_STANDBY
                                           : ROLE_VOTER;
-    h.is_down =
-        s->contact == SET_ANSWERED && h.role && !p->is_healthy && !p->is_ready;
+    h.is_down = set_is_down(s, p);
     h.is_revoked = !h.wanted && !h.role && !set_is_next_to_go(s, ordinal);
     h.is_outdated =
         p->is_outdated && !p->is_terminating && set_may_restart(s, p);
@@ -111,16 +134,13 @@ void set_make_view(const struct set_state *s, struct plan_view *ret)
                                .serves = true,
                                .is_down = i < s->other_voters_down};
     }
-    size_t voters = 0;
     bool all_serve = true;
     for (const struct plan_host *h = ret->hosts; h < ret->hosts + ret->count;
          h++) {
-        voters += h->role == ROLE_VOTER;
         all_serve &= h->role != ROLE_VOTER || (h->serves && !h->is_down);
     }
     /* Without a quorum there is nothing to interrupt, and a cluster without a
      * spare voter could otherwise never be upgraded. */
-    ret->allows_downtime =
-        !ret->has_quorum ||
-        (voters + s->has_witness < SPARE_VOTERS_MIN && all_serve);
+    ret->allows_downtime = !ret->has_quorum ||
+                           (set_count_votes(s) < SPARE_VOTERS_MIN && all_serve);
 }

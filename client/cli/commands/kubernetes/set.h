@@ -9,8 +9,8 @@
 
 /* The chart's Role names this many pods and claims. */
 enum { SET_PODS_MAX = 16 };
-/* The time that a pod usually needs to start and join. */
-enum { SET_JOIN_S = 30 };
+/* The time that a pod may need to be scheduled, start and join. */
+enum { SET_JOIN_S = 120 };
 
 struct set_pod {
     /* From Kubernetes. */
