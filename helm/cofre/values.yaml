@@ -205,8 +205,8 @@ backup:
   # The storage class of that PVC. Leave empty for the default class.
   storageClass: ""
   # Resource requests and limits for the backup pods, the other jobs and the
-  # reconciler. Defaults to requests of 50m CPU and 64Mi memory, with the same
-  # limits as the nodes.
+  # reconciler. Defaults to requests of 50m CPU and 64Mi memory (10m and 24Mi
+  # for the reconciler), with the same limits as the nodes.
   resources: {}
 startFromSnapshot:
   # Bootstraps a new cluster from a backup or an etcd snapshot. Nodes that

@@ -150,7 +150,26 @@ uids() {
     install cofre-back --set replicas=1,auth.rbac.create=true,auth.rbac.rootPassword=secret
     chart upgrade cofre-back --set replicas=1,reconciler.enabled=false
     "$HELM" -n "$NS" rollback cofre-back 1 --wait
+}
+
+@test "a rollback works after an upgrade has renamed the StatefulSet" {
+    chart upgrade cofre-back --set replicas=1,fullnameOverride=renamed
+    "$HELM" -n "$NS" rollback cofre-back 1 --wait
     "$HELM" -n "$NS" uninstall cofre-back
+}
+
+@test "an upgrade replaces a witness that has failed" {
+    local values=(--set replicas=2 --set-json 'extraVolumeMounts=[{"name": "w", "mountPath": "/w"}]'
+        --set-json 'extraVolumes=[{"name": "w", "persistentVolumeClaim": {"claimName": "witness"}}]')
+    kube create -f - <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "witness"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "16Mi"}}}}'
+    install cofre-pair "${values[@]}" --set witness=/w/old/cofre
+    on cofre-pair-0 mkdir /w/old
+    on cofre-pair-0 cofrectl member ok-to-stop --wait 4m
+    on cofre-pair-0 rm -r /w/old
+    upgrade cofre-pair "${values[@]}" --set witness=/w/new
+    on cofre-pair-0 cofrectl member ok-to-stop --wait 4m
+    "$HELM" -n "$NS" uninstall cofre-pair
 }
 
 @test "upgrades continue after authentication was enabled without the chart" {

@@ -67,20 +67,23 @@ activeDeadlineSeconds: {{ . }}
 
 {{/* The pod of a job that is a client of the cluster. Takes a dict: context, name,
 command (a list), and, where needed, envFrom (a secret), claim and mountPath,
-serviceAccountName, usesAPI, endpoints, readyPort, and metricsPort, which also serves its health. */}}
+serviceAccountName, isReconciler, endpoints, readyPort, and metricsPort, which also serves its health. */}}
 {{- define "cofre.clientPod" -}}
 {{- $ := .context -}}
 {{- $hasSecret := include "cofre.hasSecret" $.Values.auth.client -}}
 {{- $s3 := ternary (include "cofre.s3Environment" $) "" (eq .name "backup") -}}
 {{- $own := dict (printf "%s-client" (include "cofre.name" $)) "true" -}}
 {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .metricsPort) -}}
+{{- $requests := ternary (dict "cpu" "10m" "memory" "24Mi") (dict "cpu" "50m" "memory" "64Mi") (all .isReconciler) -}}
+{{- /* The reconciler has no emptyDir, which would stop "kubectl drain". */ -}}
+{{- $hasTmp := not .isReconciler -}}
 metadata: {{- include "cofre.jobMetadata" (list $ .name $own (ternary $scrape dict (all .metricsPort $.Values.metrics.enabled))) | nindent 2 }}
 spec:
   {{- with include "cofre.imagePullSecrets" $ }}{{ . | trim | nindent 2 }}{{ end }}
   {{- with .serviceAccountName }}
   serviceAccountName: {{ toYaml . }}
   {{- end }}
-  automountServiceAccountToken: {{ .usesAPI | default false }}
+  automountServiceAccountToken: {{ .isReconciler | default false }}
   enableServiceLinks: false
   restartPolicy: {{ .restartPolicy | default "Never" }}
   {{- with include "cofre.podSecurityContext" $ }}
@@ -116,12 +119,15 @@ spec:
         timeoutSeconds: 8
         failureThreshold: 1
       {{- end }}
-      resources: {{- $.Values.backup.resources | default (merge (dict "requests" (dict "cpu" "50m" "memory" "64Mi")) ($.Values.resources | default dict)) | toYaml | nindent 8 }}
+      resources: {{- $.Values.backup.resources | default (merge (dict "requests" $requests) ($.Values.resources | default dict)) | toYaml | nindent 8 }}
       {{- with include "cofre.containerSecurityContext" $ }}
       securityContext: {{- . | nindent 8 }}
       {{- end }}
+      {{- if or $hasTmp $hasSecret }}
       volumeMounts:
+        {{- if $hasTmp }}
         - { name: tmp, mountPath: /tmp }
+        {{- end }}
         {{- if $hasSecret }}
         - { name: client-certificates, mountPath: /certificates/client, readOnly: true }
         {{- end }}
@@ -132,8 +138,10 @@ spec:
         - { name: claim, mountPath: {{ .mountPath }} }
         {{- end }}
   volumes:
+    {{- if $hasTmp }}
     # Where a backup lies until it is encrypted or uploaded.
     - { name: tmp, emptyDir: {} }
+    {{- end }}
     {{- if $hasSecret }}
     - name: client-certificates
       secret: { secretName: {{ toYaml $.Values.auth.client.existingSecret }}, defaultMode: 0440 }
@@ -145,6 +153,7 @@ spec:
     - name: claim
       persistentVolumeClaim: { claimName: {{ toYaml .claim }} }
     {{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/* The environment variables of a node's container. */}}

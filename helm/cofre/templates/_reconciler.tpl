@@ -14,8 +14,13 @@ list) instead of the command. */}}
 {{- end -}}
 {{- $_ := set . "command" (concat $command .flags) -}}
 {{- $_ := set . "serviceAccountName" (printf "%s-%s" $set .name) -}}
-{{- $pod := include "cofre.clientPod" (set . "usesAPI" true) | fromYaml -}}
+{{- $pod := include "cofre.clientPod" (set . "isReconciler" true) | fromYaml -}}
 {{- $_ := set $pod.metadata.labels "cofre-reconciler" $set -}}
+{{- /* Anti-affinity rules for the nodes often select by this label. */ -}}
+{{- $_ := unset $pod.metadata.labels "app.kubernetes.io/instance" -}}
+{{- range $key := list "priorityClassName" "schedulerName" "runtimeClassName" -}}
+{{- with get $.Values $key }}{{ $_ := set $pod.spec $key . }}{{ end -}}
+{{- end -}}
 {{- /* A rollback may recreate the Secrets only after its hook. */ -}}
 {{- if eq .name "rollback" -}}
 {{- range (first $pod.spec.containers).env -}}

@@ -17,6 +17,8 @@ metadata:
 spec:
   replicas: 1
   revisionHistoryLimit: 1
+  # This covers the restarts of all nodes.
+  progressDeadlineSeconds: 3600
   selector:
     matchLabels:
       cofre-reconciler: {{ include "cofre.name" . | toYaml }}

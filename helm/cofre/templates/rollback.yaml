@@ -1,5 +1,7 @@
 {{- include "cofre.settle" . -}}
-{{- if include "cofre.holdsReplicas" . }}
+{{- /* A hook that cannot start blocks the release, so only these revisions have one: three pods
+that remain keep their quorum, and let the others leave, even if one of them is down. */ -}}
+{{- if and (include "cofre.holdsReplicas" .) (lt (include "cofre.heldReplicas" . | int) 3) }}
 {{- $hook := dict "helm.sh/hook" "pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $flags := list (print "--shrink-to=" (include "cofre.heldReplicas" .)) }}
 {{- /* The revision from which Helm rolls back may have no reconciler. */}}

@@ -256,7 +256,16 @@ control() { # FLAG...
     api_has StatefulSet t-cofre '"spec": {"replicas": 3}, "status": {}'
     is 3/1000/3:1/1 "$(control --set replicas=1 --dry-run=server)"
     is 5/1000//1 "$(control --set replicas=5 --dry-run=server)"
-    has "$(render --set replicas=5 --dry-run=server)" --shrink-to=5
+    run ! grep pre-rollback <(render --set replicas=3 --dry-run=server)
+    api_has StatefulSet t-cofre '"spec": {"replicas": 1}, "status": {}'
+    has "$(render --set replicas=1 --dry-run=server)" --shrink-to=1
+}
+
+@test "the reconciler's pod neither competes with the nodes for a machine, nor stops a drain" {
+    local pod
+    pod=$(objects --set priorityClassName=high | jq '.[] | select(.kind == "Deployment").spec.template')
+    has "$pod" '"priorityClassName": "high"'
+    run ! grep -E 'emptyDir|app.kubernetes.io/instance' <<<"$pod"
 }
 
 # The API server adds these defaults inside lists and structures that are compared as a whole, and

@@ -85,6 +85,18 @@ static bool nodes_is_healthy(const Pbf__ListResponse *findings, uint64_t id)
     return false;
 }
 
+/* A pair whose witness has failed is like one without, or no upgrade could give
+ * it another. */
+static bool nodes_has_working_witness(const Pbf__ListResponse *findings)
+{
+    for (size_t i = 0; i < findings->n_findings; i++) {
+        if (strcmp(findings->findings[i]->name, "witness_unavailable") == 0) {
+            return false;
+        }
+    }
+    return findings->has_witness;
+}
+
 static void nodes_read(struct reconciler *r, const struct nodes_answer *a)
 {
     const Pb__MemberListResponse *list =
@@ -93,7 +105,7 @@ static void nodes_read(struct reconciler *r, const struct nodes_answer *a)
         CLI_MESSAGE(Pbf__ListResponse, a->findings);
     struct set_state *s = &r->state;
     s->contact = SET_ANSWERED;
-    s->has_witness = findings->has_witness;
+    s->has_witness = nodes_has_working_witness(findings);
     r->leader_id = CLI_MESSAGE(Pb__StatusResponse, a->status)->leader;
     for (size_t i = 0; i < list->n_members; i++) {
         const Pb__Member *m = list->members[i];

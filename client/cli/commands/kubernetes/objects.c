@@ -63,6 +63,7 @@ static const char *objects_read_set(struct reconciler *r)
         objects_send(r, "GET", "statefulsets", r->name, NULL);
     r->set = response.object;
     if (response.error) {
+        r->is_missing = response.status == KUBE_NOT_FOUND;
         return response.error;
     }
     s->replicas = s->wanted = objects_number(r->set, "spec.replicas");

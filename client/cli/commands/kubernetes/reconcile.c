@@ -150,6 +150,9 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
     struct set_state *s = &r->state;
     size_t shrink_to = (size_t)pflag_int(&r->x->flags, "shrink-to");
     const char *error = reconciler_observe(r);
+    if (shrink_to && r->is_missing) {
+        return (struct reconcile_outcome){NULL};
+    }
     /* Without replicas, all pods are stopped and remain members. */
     if (error || s->replicas <= shrink_to) {
         return (struct reconcile_outcome){.waiting = error};

@@ -35,6 +35,7 @@ struct reconciler {
     /* The rest is valid for one round. */
     struct arena round;
     json_t *set;
+    bool is_missing;
     bool is_superseded; /* the set belongs to another revision of the release */
     bool is_replacing;
     struct set_state state;
