@@ -9,7 +9,7 @@ KUBERNETES=k8s.io/kubernetes@v1.34.4
 OPERATOR=github.com/prometheus-operator/prometheus-operator@v0.93.0
 KINDS="configmap cronjob deployment ingress job networkpolicy persistentvolumeclaim pod
     poddisruptionbudget role rolebinding secret service serviceaccount
-    statefulset"
+    statefulset validatingadmissionpolicy validatingadmissionpolicybinding"
 cache=${COFRE_PEERS:-${XDG_CACHE_HOME:-$HOME/.cache}/cofre-peers}
 out=$cache/schemas-${KUBERNETES#*@}-${OPERATOR#*@}-$(echo "$KINDS" | cksum | cut -d" " -f1)
 

@@ -251,7 +251,8 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
 }
 
 @test "every object names its namespace" {
-    is "$(grep -rh '^metadata:$' "$CHART/templates" | wc -l)" \
+    # An admission policy has none.
+    is "$(grep -rh --exclude=admissionpolicy.yaml '^metadata:$' "$CHART/templates" | wc -l)" \
         "$(grep -rh '^  namespace: .*Release.Namespace' "$CHART/templates" | wc -l)"
     is '["ns"]' "$(objects --set backup.enabled=true,defrag.enabled=true,networkPolicy.enabled=true |
         jq -c 'map(.metadata.namespace) | unique')"
@@ -267,7 +268,7 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
 @test "the nodes and the backup job get the CA for S3, and nothing else from its Secret" {
     objects --set backup.enabled=true,backup.to=s3://b/p,s3.caSecret=store,s3.caFilename=root.pem |
         jq -e '[.. | objects | select(.containers) |
-            (.volumes[] | select(.secret.secretName == "store")) as $volume |
+            (.volumes[]? | select(.secret.secretName == "store")) as $volume |
             ($volume.secret.items | select(map(.key) == ["root.pem"])[0].path) as $file |
             .containers[0] | (.volumeMounts[] | select(.name == $volume.name).mountPath) as $path |
             select((.env | from_entries).AWS_CA_BUNDLE == "\($path)/\($file)").name] |

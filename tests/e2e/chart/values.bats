@@ -191,8 +191,8 @@ synonyms() {
     all=$(render --set backup.enabled=true,defrag.enabled=true,auth.rbac.create=true \
         --set auth.rbac.rootPassword=p,jobs.podLabels.mesh=no,jobs.podAnnotations.proxy=none \
         --set defrag.cronjob.podLabels.own=label,disasterRecovery.cronjob.podAnnotations.own=note)
-    # The first backup, the later ones, the defragmentation, the users, and `helm test`.
-    is "5 5 1 2" "$(for line in 'mesh: "no"' 'proxy: none' 'own: label' 'own: note'; do
+    # The first backup, the later ones, the defragmentation, the users, `helm test`, and the reconciler.
+    is "6 6 1 2" "$(for line in 'mesh: "no"' 'proxy: none' 'own: label' 'own: note'; do
         grep -c "$line" <<<"$all"
     done | xargs)"
 }

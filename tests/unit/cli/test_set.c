@@ -104,6 +104,9 @@ static const struct row rows[] = {
     {"vo vo vo vo vd |", 3, "", "remove 4"},
     /* Kubernetes has been told to delete members. */
     {"vo | vt vt", 1, "", "leave 2"},
+    {"vo | -a -dt", 1, "", ""},
+    {"vo | -a -a", 1, "", "forget 2"},
+    {"vo vo vo | -dt", 3, "", "restart 2"},
     {"vod | vt vt", 1, "", "replace 0"},
     {"v v v | va", 3, "", "remove 3"},
     {"-d | -ut -ut", 1, "no-quorum", ""},

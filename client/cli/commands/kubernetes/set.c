@@ -53,14 +53,18 @@ static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
     for (size_t i = s->replicas; i < s->recorded; i++) {
         is_shrinking |= s->pods[i].is_ready;
     }
+    /* Until the record is up to date, a restart without a spare voter would
+     * look like a quorum that the scale-down has cost. */
+    bool has_spare = set_count_votes(s) >= SPARE_VOTERS_MIN;
+    is_shrinking |= !has_spare && s->recorded > s->replicas;
     if (p->is_ready) {
         return s->may_restart && !is_shrinking;
     }
     bool may_have_only_copy =
         s->contact == SET_NO_QUORUM && !s->has_claims && p->runs;
     /* It could be the second of two voters by the time that it stops. */
-    bool may_be_joining = s->contact != SET_NO_QUORUM && p->is_new &&
-                          set_count_votes(s) < SPARE_VOTERS_MIN;
+    bool may_be_joining =
+        s->contact != SET_NO_QUORUM && p->is_new && !has_spare;
     return s->may_restart && !may_have_only_copy && !may_be_joining;
 }
 
