@@ -251,8 +251,8 @@ tls() { # SIDE=client|peer KEY=VALUE...: renders with TLS on that side
 }
 
 @test "every object names its namespace" {
-    # An admission policy has none.
-    is "$(grep -rh --exclude=admissionpolicy.yaml '^metadata:$' "$CHART/templates" | wc -l)" \
+    # An admission policy and a pod template have none.
+    is "$(grep -rh --exclude={admissionpolicy.yaml,_pod.tpl} '^metadata:$' "$CHART/templates" | wc -l)" \
         "$(grep -rh '^  namespace: .*Release.Namespace' "$CHART/templates" | wc -l)"
     is '["ns"]' "$(objects --set backup.enabled=true,defrag.enabled=true,networkPolicy.enabled=true |
         jq -c 'map(.metadata.namespace) | unique')"

@@ -8,6 +8,7 @@
  *
  *   o outdated   u running, but not ready   d down   a absent
  *   t terminating   n new   s running, but neither ready nor healthy
+ *   c its node has crashed
  */
 static struct set_pod pod_of(const char *word)
 {
@@ -21,6 +22,7 @@ static struct set_pod pod_of(const char *word)
         .is_healthy = !strpbrk(flags, "ads"),
         .is_terminating = strchr(flags, 't'),
         .is_outdated = strchr(flags, 'o'),
+        .has_crashed = strchr(flags, 'c'),
         .is_new = strchr(flags, 'n'),
     };
 }
@@ -73,8 +75,14 @@ static const struct row rows[] = {
     {"so su |", 2, "main-site", ""},
     /* A corrected value repairs a cluster without a quorum. */
     {"-od -od -od |", 3, "no-quorum", "replace 2"},
-    {"-ou -d -d |", 3, "no-quorum", "replace 0"},
-    {"-ou -d -d |", 3, "no-quorum emptyDir", ""},
+    {"-od -od -u |", 3, "no-quorum", "replace 1"},
+    {"-ou -u -u |", 3, "no-quorum", "replace 0"},
+    {"-ou -u -u |", 3, "no-quorum emptyDir", ""},
+    {"-odc -odc -d |", 3, "no-quorum", "replace 1"},
+    /* A template that does not start spreads no further. */
+    {"-ou -od -d |", 3, "no-quorum", ""},
+    {"-ou -ou -uc |", 3, "no-quorum", ""},
+    {"-ou -ou -out |", 3, "no-quorum", ""},
     /* New pods join before anything restarts. */
     {"vo loun -oun |", 3, "", ""},
     {"vo vosn -oun |", 3, "", ""},

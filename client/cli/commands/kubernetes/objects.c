@@ -155,6 +155,7 @@ static const char *objects_read_pod(struct reconciler *r, size_t ordinal)
         .exists = true,
         .is_terminating = *kube_text(pod, "metadata.deletionTimestamp"),
         .runs = kube_find(node, "state.running") != NULL,
+        .has_crashed = objects_number(node, "restartCount") > 0,
         .is_ready = strcmp(kube_text(ready, "status"), "True") == 0,
         .is_new = objects_age_s(pod) < SET_JOIN_S,
         .is_outdated =

@@ -45,27 +45,46 @@ static size_t set_count_votes(const struct set_state *s)
     return votes;
 }
 
+/* Whether each pod that has been given the new template runs with it. */
+static bool set_template_starts(const struct set_state *s)
+{
+    for (const struct set_pod *p = s->pods; p < s->pods + s->wanted; p++) {
+        if (!p->exists || p->is_terminating ||
+            (!p->is_outdated && (!p->runs || p->has_crashed))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Without a quorum no pod is ready, whether or not its template works. */
+static bool set_may_restart_without_quorum(const struct set_state *s,
+                                           const struct set_pod *p)
+{
+    bool may_have_only_copy = !s->has_claims && p->runs;
+    bool is_broken = p->has_crashed && !p->runs;
+    return !may_have_only_copy && (is_broken || set_template_starts(s));
+}
+
 static bool set_may_restart(const struct set_state *s, const struct set_pod *p)
 {
-    /* Pods that Kubernetes is already deleting leave by themselves, which
-     * invalidates the verdict on a restart. */
-    bool is_shrinking = false;
-    for (size_t i = s->replicas; i < s->recorded; i++) {
-        is_shrinking |= s->pods[i].is_ready;
-    }
-    /* Until the record is up to date, a restart without a spare voter would
-     * look like a quorum that the scale-down has cost. */
     bool has_spare = set_count_votes(s) >= SPARE_VOTERS_MIN;
-    is_shrinking |= !has_spare && s->recorded > s->replicas;
-    if (p->is_ready) {
-        return s->may_restart && !is_shrinking;
+    if (s->contact == SET_NO_QUORUM) {
+        return set_may_restart_without_quorum(s, p);
     }
-    bool may_have_only_copy =
-        s->contact == SET_NO_QUORUM && !s->has_claims && p->runs;
-    /* It could be the second of two voters by the time that it stops. */
-    bool may_be_joining =
-        s->contact != SET_NO_QUORUM && p->is_new && !has_spare;
-    return s->may_restart && !may_have_only_copy && !may_be_joining;
+    /* A new pod could be the second of two voters by the time that it stops. */
+    if (!p->is_ready) {
+        return has_spare || !p->is_new;
+    }
+    /* Pods that Kubernetes is already deleting leave by themselves, which
+     * invalidates the verdict on a restart. And until the record is up to date,
+     * an interruption would look like a quorum that the scale-down has cost. */
+    for (size_t i = s->replicas; i < s->recorded; i++) {
+        if (s->pods[i].is_ready || !has_spare) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* The planner stops such a member without asking. One that runs may vote even
@@ -114,8 +133,8 @@ static struct plan_host set_make_host(const struct set_state *s, size_t ordinal)
                                           : ROLE_VOTER;
     h.is_down = set_is_down(s, p);
     h.is_revoked = !h.wanted && !h.role && !set_is_next_to_go(s, ordinal);
-    h.is_outdated =
-        p->is_outdated && !p->is_terminating && set_may_restart(s, p);
+    h.is_outdated = s->may_restart && p->is_outdated && !p->is_terminating &&
+                    set_may_restart(s, p);
     return h;
 }
 

@@ -15,7 +15,8 @@ enum { SET_JOIN_S = 120 };
 struct set_pod {
     /* From Kubernetes. */
     bool exists, is_terminating;
-    bool runs; /* the node's container */
+    bool runs;        /* the node's container */
+    bool has_crashed; /* that container has been restarted */
     bool is_ready;
     bool is_outdated;
     bool is_new; /* created less than SET_JOIN_S ago */
