@@ -118,7 +118,8 @@ auth:
     # The file name of the private key in the Secret.
     certKeyFilename: key.pem
     # The file name of the CA certificate in the Secret. Defaults to `ca.crt`
-    # with `enableAuthentication`, and to none otherwise.
+    # with `enableAuthentication`. Without one, pods that send the root password
+    # trust the nodes' certificate itself, so a job may fail during its renewal.
     caFilename: ""
     # The file name of a certificate revocation list in the Secret. With
     # `auth.rbac.memberCertAuth`, it also applies to peers.
@@ -377,7 +378,8 @@ terminationGracePeriodSeconds: 120
 # How many more seconds a surplus pod keeps serving if Kubernetes deletes it
 # while the quorum depends on it. They are added to the pod's grace period. By
 # default 0 if Helm manages the reconciler, or if there are `sidecars` or
-# `initContainers`, which may ignore SIGTERM. Otherwise 3600.
+# `initContainers`, which may ignore SIGTERM. Otherwise 3600, with which
+# deleting the namespace can take five minutes.
 scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.
