@@ -63,7 +63,8 @@ targets() {
 @test "the backups of the chart's Deployment are scraped, and no rule reads a CronJob" {
     test_chart_rules follow.yml backup.follow=true,metrics.serviceMonitor.enabled=true,metrics.enabled=true
     is $'t-cofre-backup Deployment 2382\nt-cofre-peers StatefulSet 2379' "$(targets)"
-    is "true 2382 --metrics-port=2382" "$(jq -r '.[] | select(.kind == "Deployment").spec.template
+    is "true 2382 --metrics-port=2382" "$(jq -r '.[]
+        | select(.kind == "Deployment" and .metadata.name == "t-cofre-backup").spec.template
         | .metadata.annotations["prometheus.io/scrape", "prometheus.io/port"], .spec.containers[0].command[-1]' \
         objects.json | xargs)"
     run ! grep kube_cronjob rules.yml
