@@ -26,6 +26,7 @@ make_snapshots() {
     cluster_init 3
     node_start 1 --initial-cluster "m1=$(peer_url 1)"
     wait_for 15 node_healthy 1
+    await_history_id
     for i in 1 2 3; do
         for k in 1 2; do ctl put "key$i$k" "$i$k" >/dev/null; done
         "$COFRECTL" --endpoints "$(node_url 1)" snapshot save "$DIR/$i.db"
