@@ -201,16 +201,27 @@ void boot_log_without_store(struct boot_log *log)
     }
 }
 
-/* Health checks and the members themselves add such requests to the log of a
- * cluster without data. */
-static bool boot_log_leaves_data(uint32_t entry_field)
+/* These requests leave a store without keys, users or limits as it is. If they
+ * counted as data until they are applied, other hosts would give up their
+ * cluster for one that then turns out to be empty, and yields as well. */
+static bool boot_log_creates_no_data(uint32_t entry_field)
 {
     switch (entry_field) {
     case ENTRY_ID:
     case ENTRY_HEADER:
     case ENTRY_CLUSTER_VERSION_SET:
     case ENTRY_CLUSTER_MEMBER_ATTR_SET:
+    case ENTRY_RANGE:
+    case ENTRY_DELETE_RANGE:
+    case ENTRY_COMPACTION:
+    case ENTRY_LEASE_GRANT:
+    case ENTRY_LEASE_REVOKE:
+    case ENTRY_LEASE_CHECKPOINT:
     case ENTRY_ALARM:
+    case ENTRY_AUTH_USER_GET:
+    case ENTRY_AUTH_USER_LIST:
+    case ENTRY_AUTH_ROLE_GET:
+    case ENTRY_AUTH_ROLE_LIST:
     case ENTRY_AUTH_STATUS:
     case ENTRY_AUTHENTICATE:
         return true;
@@ -228,7 +239,7 @@ static bool boot_log_may_write(const struct raft_entry *e)
         return false;
     }
     while (e->type == RAFT_ENTRY_NORMAL && (more = proto_next(&rest, &f)) > 0) {
-        if (!boot_log_leaves_data(f.number)) {
+        if (!boot_log_creates_no_data(f.number)) {
             return true;
         }
     }

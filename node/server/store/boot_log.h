@@ -63,7 +63,7 @@ bool boot_log_is_complete(const struct boot_log *log);
 void boot_log_hide_beginning(struct boot_log *log);
 /* The store is missing: start Raft from the log alone. */
 void boot_log_without_store(struct boot_log *log);
-/* Index of the last entry that may change keys, users or limits; 0: none. */
+/* Index of the last entry that may create keys, users or limits; 0: none. */
 uint64_t boot_log_last_write(const struct boot_log *log);
 /* Whether entries between the store and the log's first one are missing. */
 bool boot_log_has_gap(const struct boot_log *log, const struct node *n);

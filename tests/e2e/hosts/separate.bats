@@ -74,6 +74,29 @@ restart_together() {
     wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
 }
 
+@test "no host leaves its cluster for an empty one that is still replaying its log" {
+    local i slow_disk=$BUILD/faults/slow_disk
+    once slow_disk make_here "${slow_disk#"$ROOT"/}"
+    "$slow_disk" "$DIR/none" true || skip "the kernel has no seccomp notifications"
+    start_apart
+    on 1 del /absent
+    on 1 user list
+    on 1 role list
+    on 1 lease grant 600
+    on 1 compaction 1
+    ip netns pids "$TAG-1" | xargs kill -KILL
+    for i in 1 2 3; do host_end "$i"; done
+    rm -r "$DIR/3"
+    for i in 2 3; do start "$i" COFRE_HOSTS="$(all 3)"; done
+    wait_for 60 has_lines 2 'started.*, false' on 2 member list
+    echo 1500 >"$DIR/delay"
+    SUPERVISOR="$slow_disk $DIR/delay $SUPERVISOR" start 1 COFRE_HOSTS="$(all 3)"
+    wait_for 60 grep "restarting to join" "$DIR"/[123].log
+    rm "$DIR/delay"
+    wait_for 60 voters "$NET.1" "$NET.2" "$NET.3"
+    run ! grep "restarting to join" "$DIR"/[23].log
+}
+
 @test "two clusters with data: both stay, the log names them, and a command joins them" {
     local i
     start_apart

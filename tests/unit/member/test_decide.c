@@ -260,6 +260,25 @@ static void damaged_store_is_deleted_only_after_the_comparison(void **unused)
     assert_int_equal(decide(), MEMBER_FINISH_REPAIR);
 }
 
+/* Its silent peers may have writes that it has missed. */
+static void member_without_a_leader_keeps_its_larger_cluster(void **unused)
+{
+    begin(3);
+    own.was_written = false;
+    view.leaderless_ms = LATE_MS;
+    view.host_count = 1;
+    hosts[0].is_expected = hosts[0].has_result = true;
+    struct formation_report *other = &run(2)->report;
+    make_report(other, 2, 1);
+    other->members.cluster_id = CLUSTER + 1;
+    other->lineage.history.id = HISTORY + 1;
+    other->process = 1;
+    other->has_leader = true;
+    assert_int_equal(decide(), MEMBER_YIELD);
+    other->was_written = false;
+    assert_int_equal(decide(), MEMBER_WAIT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +294,7 @@ int main(void)
         cmocka_unit_test(member_that_stays_alone_takes_its_store_back),
         cmocka_unit_test(connected_members_must_deny_a_store_twice),
         cmocka_unit_test(damaged_store_is_deleted_only_after_the_comparison),
+        cmocka_unit_test(member_without_a_leader_keeps_its_larger_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
