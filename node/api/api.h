@@ -28,6 +28,13 @@ struct api_callbacks {
                               void (*done)(void *done_ctx, int err,
                                            int64_t ttl),
                               void *done_ctx);
+    /* Asks the leader to renew all of `leases`. `done` gets their TTLs in
+     * the same order, with 0 for a lease that was not renewed; NULL: the
+     * request has failed, as it does at a leader that runs etcd. */
+    void (*forward_keepalives)(void *ctx, const int64_t *leases, size_t count,
+                               void (*done)(void *done_ctx,
+                                            const int64_t *ttls_s),
+                               void *done_ctx);
     void (*forward_timetolive)(void *ctx, int64_t lease,
                                void (*done)(void *done_ctx, int err,
                                             Pb__LeaseTimeToLiveResponse *r),

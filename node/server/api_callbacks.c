@@ -183,6 +183,7 @@ int node_services_start(struct node *n)
         .compact_revisions = n->config->compact_revisions,
         .budget = &n->budget,
         .callbacks = {.forward_keepalive = node_forward_keepalive,
+                      .forward_keepalives = node_forward_keepalives,
                       .forward_timetolive = node_forward_timetolive,
                       .forward_key_lease = node_forward_key_lease,
                       .forward_promote = node_forward_promote,

@@ -28,6 +28,14 @@ struct lease_request {
     struct replica_read read;
 };
 
+struct lease_batch {
+    struct node *node;
+    struct peer_request *rq;
+    Pb__LeaseBatch *request;
+    uint64_t unapplied_index; /* the read index; 0: it was applied */
+    struct replica_read read;
+};
+
 struct promotion {
     struct node *node;
     struct peer_request *rq;
@@ -128,6 +136,53 @@ static void peer_paths_keepalive(struct node *n, struct slice body,
     }
     peer_paths_read_index(n, rq, id, false, peer_paths_renew,
                           peer_paths_renewal_may_pass);
+}
+
+/* A lease that unapplied entries may change is left out instead, so that it
+ * does not delay the others. */
+static bool peer_paths_batch_may_pass(struct replica_read *rd, uint64_t index)
+{
+    container_of(rd, struct lease_batch, read)->unapplied_index = index;
+    return true;
+}
+
+static void peer_paths_renew_batch(struct replica_read *rd, int err)
+{
+    struct lease_batch *b = container_of(rd, struct lease_batch, read);
+    struct api *api = b->node->api;
+    Pb__LeaseBatch answer = PB__LEASE_BATCH__INIT;
+    answer.n_ttls = b->request->n_ids;
+    answer.ttls = mem_zalloc(answer.n_ttls * sizeof *answer.ttls);
+    for (size_t i = 0; err == 0 && i < answer.n_ttls; i++) {
+        int64_t id = b->request->ids[i];
+        if (b->unapplied_index == 0 ||
+            api_lease_is_settled(api, id, b->unapplied_index)) {
+            api_renew(api, id, &answer.ttls[i]);
+        }
+    }
+    peer_paths_answer_message(b->rq, &answer.base);
+    free(answer.ttls);
+    pb__lease_batch__free_unpacked(b->request, NULL);
+    free(b);
+}
+
+static void peer_paths_batch(struct node *n, struct slice body,
+                             struct peer_request *rq)
+{
+    if (!lease_is_primary(n->store.lessor)) {
+        peer_paths_answer_renewal(rq, 0, 0, ERR_NOT_LEADER);
+        return;
+    }
+    Pb__LeaseBatch *request =
+        pb__lease_batch__unpack(NULL, body.size, body.data);
+    if (request == NULL) {
+        peer_answer_text(rq, 400, "error unmarshalling request\n");
+        return;
+    }
+    struct lease_batch *b = mem_alloc(sizeof *b);
+    *b = (struct lease_batch){n, rq, request,
+                              .read.done = peer_paths_renew_batch};
+    replica_read_early(n->replica, &b->read, peer_paths_batch_may_pass);
 }
 
 static void peer_paths_answer_timetolive(struct node *n, int64_t id, bool keys,
@@ -268,13 +323,16 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     bool post = strcmp(method, "POST") == 0;
     bool leases = strcmp(path, "/leases") == 0;
     bool internal = strcmp(path, "/leases/internal") == 0;
-    if (leases || internal) {
+    bool batch = strcmp(path, NODE_LEASE_BATCH_PATH) == 0;
+    if (leases || internal || batch) {
         if (!post) {
             peer_answer_text(rq, 405, "Method Not Allowed\n");
         } else if (body.size > BODY_MAX) {
             peer_answer_text(rq, 413, "request body too large\n");
         } else if (leases) {
             peer_paths_keepalive(n, body, rq);
+        } else if (batch) {
+            peer_paths_batch(n, body, rq);
         } else {
             peer_paths_timetolive(n, body, rq);
         }

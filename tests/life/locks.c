@@ -115,6 +115,11 @@ static void locks_on_renewed(void *ctx, int err, int64_t ttl_s)
     }
 }
 
+static void locks_on_batch(void *ctx, const int64_t *ttls_s)
+{
+    locks_on_renewed(ctx, 0, ttls_s ? ttls_s[0] : 0);
+}
+
 /* The leader renews after a read index, as api/lease/keepalive.c does. */
 static void locks_on_leading(struct replica_read *rd, int err)
 {
@@ -152,6 +157,8 @@ static void locks_act(void *ctx)
         {.done = locks_on_leading}, c, world.running, c->lease, world.now_ms};
     if (lease_is_primary(n->store.lessor)) {
         replica_read_early(n->replica, &r->read, locks_may_pass);
+    } else if (world.now_ms % 2) {
+        node_forward_keepalives(n, &r->lease, 1, locks_on_batch, r);
     } else {
         node_forward_keepalive(n, c->lease, locks_on_renewed, r);
     }

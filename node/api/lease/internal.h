@@ -17,6 +17,9 @@ enum {
     API_KEEPALIVE_QUEUE_MAX = 4096,
     /* Requests of one stream that a follower forwards at a time. */
     API_KEEPALIVE_FORWARDS_MAX = 64,
+    /* Renewals in one request to the leader, whose body is limited to 64 KiB.
+     */
+    API_KEEPALIVE_BATCH_MAX = 4096,
     /* While a tenant has more unanswered renewals, each of its streams is
      * stopped at two. */
     API_KEEPALIVE_TENANT_MAX = 65536,
@@ -59,6 +62,7 @@ struct api_leases {
     uint64_t checkpoint_next_ms;
     struct list resets; /* of checkpoints; renewals wait for them */
     struct idmap resets_by_lease;
+    struct list stalled; /* streams with renewals that lack a forwarding slot */
     struct api_unapplied unapplied;
     struct api_grace grace;
 };
@@ -79,6 +83,8 @@ void api_expire_stop(struct api *a);
 api_method api_keepalive;
 void api_keepalive_half_close(struct grpc_call *call);
 void api_keepalive_end(struct grpc_call *call);
+/* Forwards the renewals that wait for a slot in one request. */
+void api_keepalive_batch(struct api *a);
 
 /* ---- lease.c ---- */
 api_method api_lease_grant, api_lease_revoke, api_lease_time_to_live,

@@ -4,6 +4,11 @@
  * several at a time. A client with too many pending requests or unread
  * responses is stopped by flow control.
  *
+ * etcd's protocol takes a connection for each forwarded renewal, so their
+ * number is limited, and a distant follower could not keep up. Renewals that
+ * wait for a slot are therefore sent as one batch in each tick. Those that the
+ * batch does not renew, for whatever reason, wait for a slot again.
+ *
  * A deposed leader that was stopped or partitioned may not know of its
  * successor, which will expire the lease on its own schedule. So each renewal
  * waits for a read index (Raft dissertation, section 6.4); all renewals of a
@@ -23,6 +28,7 @@ struct renewal {
     struct api_tenant *tenant; /* This tenant holds the forwarding slot. */
     struct waiter wait;
     bool is_forwarded; /* the leader has been asked */
+    bool was_batched;
     /* The leader's response, which waits for those of earlier requests. */
     bool is_answered;
     int err;
@@ -48,6 +54,13 @@ struct keepalive {
     /* The stream waits here for its turn to forward a renewal. */
     struct waiter turn;
     bool has_turn;
+    struct list stalled_link; /* in api_leases.stalled */
+};
+
+struct renewal_batch {
+    size_t count;
+    struct renewal *renewals[API_KEEPALIVE_BATCH_MAX];
+    int64_t leases[API_KEEPALIVE_BATCH_MAX];
 };
 
 static void api_keepalive_answer_renewal(struct renewal *r, int64_t ttl_s)
@@ -101,6 +114,9 @@ static bool keepalive_may_forward(struct keepalive *ka)
     if (!may && list_empty(&ka->turn.link)) {
         api_queue_add(ka->stream->call, QUEUE_FORWARD, &ka->turn,
                       keepalive_take_turn);
+    }
+    if (!may && list_empty(&ka->stalled_link)) {
+        list_append(&ka->stream->api->leases->stalled, &ka->stalled_link);
     }
     return may;
 }
@@ -299,11 +315,9 @@ static void keepalive_run_queue(struct api_stream *s)
     }
 }
 
-static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
+static void keepalive_take_response(struct renewal *r, int err, int64_t ttl_s)
 {
-    struct renewal *r = ctx;
     struct api_stream *s = r->stream;
-    api_slot_release(r->api, r->tenant, QUEUE_FORWARD);
     if (!s) {
         free(r);
         return;
@@ -316,18 +330,92 @@ static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
     }
 }
 
+static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
+{
+    struct renewal *r = ctx;
+    api_slot_release(r->api, r->tenant, QUEUE_FORWARD);
+    keepalive_take_response(r, err, ttl_s);
+}
+
+/* If this member has become the leader, the queue may wait for something else.
+ */
+static bool keepalive_is_forwarding(struct keepalive *ka)
+{
+    return !list_empty(&ka->queue) && !ka->is_reading &&
+           list_empty(&keepalive_first(ka)->wait.link);
+}
+
 static bool keepalive_take_turn(struct waiter *w)
 {
     struct keepalive *ka = container_of(w, struct keepalive, turn);
-    /* If this member has become the leader, the queue may wait for something
-     * else. */
-    if (!list_empty(&ka->queue) && !ka->is_reading &&
-        list_empty(&keepalive_first(ka)->wait.link)) {
+    if (keepalive_is_forwarding(ka)) {
         ka->has_turn = true;
         keepalive_run_queue(ka->stream);
         ka->has_turn = false;
     }
     return true;
+}
+
+static void keepalive_batch_done(void *ctx, const int64_t *ttls_s)
+{
+    struct renewal_batch *b = ctx;
+    for (size_t i = 0; i < b->count; i++) {
+        struct renewal *r = b->renewals[i];
+        int64_t ttl_s = ttls_s ? ttls_s[i] : 0;
+        if (ttl_s > 0 || r->stream == NULL) {
+            keepalive_take_response(r, 0, ttl_s);
+            continue;
+        }
+        r->is_forwarded = false;
+        if (keepalive_is_forwarding(r->stream->state)) {
+            keepalive_run_queue(r->stream);
+        }
+    }
+    free(b);
+}
+
+static void keepalive_add_to_batch(struct keepalive *ka,
+                                   struct renewal_batch *b)
+{
+    uint32_t count = 0;
+    list_each(it, next, &ka->queue)
+    {
+        struct renewal *r = container_of(it, struct renewal, link);
+        if (count++ == API_KEEPALIVE_FORWARDS_MAX) {
+            break;
+        }
+        if (!r->is_forwarded && !r->was_batched) {
+            r->is_forwarded = r->was_batched = true;
+            r->revision = mvcc_revision(*r->api->mvcc);
+            b->leases[b->count] = r->id;
+            b->renewals[b->count++] = r;
+        }
+    }
+}
+
+void api_keepalive_batch(struct api *a)
+{
+    struct list *stalled = &a->leases->stalled;
+    if (list_empty(stalled) || api_is_leader(a)) {
+        return;
+    }
+    struct renewal_batch *b = mem_alloc(sizeof *b);
+    b->count = 0;
+    while (!list_empty(stalled) &&
+           b->count + API_KEEPALIVE_FORWARDS_MAX <= API_KEEPALIVE_BATCH_MAX) {
+        struct keepalive *ka =
+            container_of(stalled->next, struct keepalive, stalled_link);
+        list_remove(&ka->stalled_link);
+        if (keepalive_is_forwarding(ka)) {
+            keepalive_add_to_batch(ka, b);
+        }
+    }
+    if (b->count == 0) {
+        free(b);
+        return;
+    }
+    a->config.callbacks.forward_keepalives(a->config.callbacks.ctx, b->leases,
+                                           b->count, keepalive_batch_done, b);
 }
 
 static bool keepalive_poll(struct waiter *w)
@@ -368,6 +456,7 @@ void api_keepalive(struct grpc_call *call, struct slice message)
         ka->stream = s;
         list_init(&ka->queue);
         list_init(&ka->turn.link);
+        list_init(&ka->stalled_link);
     }
     int64_t id;
     if (proto_decode_number(message, LEASE_KEEP_ALIVE_REQUEST_ID, &id) != 0) {
@@ -412,6 +501,7 @@ void api_keepalive_end(struct grpc_call *call)
     struct keepalive *ka = s->state;
     if (ka) {
         list_remove(&ka->turn.link);
+        list_remove(&ka->stalled_link);
         api_charged_tenant(call)->renewal_count -= ka->count;
     }
     if (ka && ka->is_reading) {

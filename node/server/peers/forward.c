@@ -26,26 +26,35 @@ struct forward {
     struct peer_exchange *exchange; /* This is NULL between attempts. */
     uint64_t leader; /* The last attempt went to this member; 0 means none. */
     void (*keepalive)(void *ctx, int err, int64_t ttl);
+    void (*keepalives)(void *ctx, const int64_t *ttls_s);
+    size_t lease_count; /* of a batch */
     void (*timetolive)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
     void (*promote)(void *ctx, int err);
     void *ctx;
 };
+
+static void forward_free(struct forward *f)
+{
+    peer_fetch_cancel(f->exchange);
+    timer_free(f->pause);
+    bytes_unref(f->body);
+    free(f->token);
+    free(f);
+}
 
 static void forward_conclude(struct forward *f, int err, int64_t ttl,
                              Pb__LeaseTimeToLiveResponse *r)
 {
     if (f->keepalive) {
         f->keepalive(f->ctx, err, ttl);
+    } else if (f->keepalives) {
+        f->keepalives(f->ctx, NULL);
     } else if (f->promote) {
         f->promote(f->ctx, err);
     } else {
         f->timetolive(f->ctx, err, r);
     }
-    peer_fetch_cancel(f->exchange);
-    timer_free(f->pause);
-    bytes_unref(f->body);
-    free(f->token);
-    free(f);
+    forward_free(f);
 }
 
 static void forward_retry(struct forward *f)
@@ -68,6 +77,16 @@ static void forward_read_keepalive(struct forward *f, struct slice body)
     int64_t ttl = r->ttl;
     pb__lease_keep_alive_response__free_unpacked(r, NULL);
     forward_conclude(f, 0, ttl, NULL);
+}
+
+static void forward_read_batch(struct forward *f, struct slice body)
+{
+    Pb__LeaseBatch *r = pb__lease_batch__unpack(NULL, body.size, body.data);
+    f->keepalives(f->ctx, r && r->n_ttls == f->lease_count ? r->ttls : NULL);
+    if (r) {
+        pb__lease_batch__free_unpacked(r, NULL);
+    }
+    forward_free(f);
 }
 
 static void forward_read_timetolive(struct forward *f, struct slice body)
@@ -123,11 +142,14 @@ static void forward_answered(void *ctx, int err, int status,
     } else if (err == 0 && f->promote) {
         forward_read_promotion(f, status, body);
     } else if (err == 0 && status == 404) {
+        /* For a batch, this means that the leader does not know the path. */
         forward_conclude(f, ERR_LEASE_NOT_FOUND, 0, NULL);
     } else if (err != 0 || status != 200) {
         forward_retry(f);
     } else if (f->keepalive) {
         forward_read_keepalive(f, body);
+    } else if (f->keepalives) {
+        forward_read_batch(f, body);
     } else {
         forward_read_timetolive(f, body);
     }
@@ -204,6 +226,21 @@ void node_forward_keepalive(void *ctx, int64_t lease,
     request.id = lease;
     struct forward *f = forward_new(ctx, "/leases", &request.base);
     f->keepalive = done;
+    f->ctx = done_ctx;
+    forward_attempt(f);
+}
+
+void node_forward_keepalives(void *ctx, const int64_t *leases, size_t count,
+                             void (*done)(void *done_ctx,
+                                          const int64_t *ttls_s),
+                             void *done_ctx)
+{
+    Pb__LeaseBatch request = PB__LEASE_BATCH__INIT;
+    request.ids = (int64_t *)(uintptr_t)leases;
+    request.n_ids = count;
+    struct forward *f = forward_new(ctx, NODE_LEASE_BATCH_PATH, &request.base);
+    f->keepalives = done;
+    f->lease_count = count;
     f->ctx = done_ctx;
     forward_attempt(f);
 }

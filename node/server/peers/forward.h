@@ -15,6 +15,11 @@ void node_forward_promote(void *ctx, uint64_t member, const char *token,
 void node_forward_keepalive(void *ctx, int64_t lease,
                             void (*done)(void *done_ctx, int err, int64_t ttl),
                             void *done_ctx);
+#define NODE_LEASE_BATCH_PATH "/cofre/leases"
+void node_forward_keepalives(void *ctx, const int64_t *leases, size_t count,
+                             void (*done)(void *done_ctx,
+                                          const int64_t *ttls_s),
+                             void *done_ctx);
 void node_forward_timetolive(void *ctx, int64_t lease,
                              void (*done)(void *done_ctx, int err,
                                           Pb__LeaseTimeToLiveResponse *r),

@@ -52,3 +52,27 @@ start_apart() { # ONE-WAY-MS
             "127.0.0.1:${member}379/v3/kv/put"
     done
 }
+
+# curl runs at most 300 requests at a time.
+renew_300_times() { # MEMBER LEASE
+    ip netns exec "$NS" curl -sS -Z --parallel-immediate --parallel-max 300 --create-dirs -o "$DIR/renewed/$1-$2/#1" \
+        --data-binary "{\"ID\": $2}" "127.0.0.1:${1}379/v3/lease/keepalive?[1-300]"
+}
+
+@test "each renewal gets the TTL of its lease, even if more are pending than a follower has connections" {
+    local lease member clients
+    start_apart 100
+    for lease in 1 2; do
+        ip netns exec "$NS" curl -sSf --data-binary "{\"ID\": $lease, \"TTL\": ${lease}000}" 127.0.0.1:1379/v3/lease/grant
+    done
+    for member in 1 2; do
+        clients=()
+        for lease in 1 2 3; do
+            renew_300_times "$member" "$lease" 3>&- &
+            clients+=($!)
+        done
+        wait "${clients[@]}"
+    done
+    is "600 1:1000 600 2:2000 600 3:null" \
+        "$(jq -r '.result | "\(.ID):\(.TTL)"' "$DIR"/renewed/*/* | sort | uniq -c | xargs)"
+}

@@ -78,6 +78,12 @@ static struct {
     int64_t forwarded;
     int forwarded_count;
     void *renewals[8192]; /* the contexts of forwarded renewals */
+    struct fake_batch {
+        const int64_t *leases;
+        size_t count;
+        void (*done)(void *ctx, const int64_t *ttls_s);
+        void *ctx;
+    } batch; /* the last one */
     void (*keepalive_done)(void *ctx, int err, int64_t ttl);
     void *done_ctx;
 } fake;
@@ -386,6 +392,14 @@ static inline void fake_keepalive(void *ctx, int64_t lease,
     fake.keepalive_done = done;
 }
 
+static inline void fake_keepalives(void *ctx, const int64_t *leases,
+                                   size_t count,
+                                   void (*done)(void *, const int64_t *),
+                                   void *done_ctx)
+{
+    fake.batch = (struct fake_batch){leases, count, done, done_ctx};
+}
+
 /* The leader answers the renewal that was forwarded as number `at`. */
 static inline void fake_renewed(int at, int err, int64_t ttl)
 {
@@ -484,8 +498,8 @@ static inline int world_new(void **state)
         .election_timeout_ms = 1000,
         .request_timeout_ms = 7000,
         .strict_reconfig = true,
-        .callbacks = {fake_keepalive, NULL, NULL, fake_promote, fake_connected,
-                      .next_request_id = fake_id,
+        .callbacks = {fake_keepalive, fake_keepalives, NULL, NULL, fake_promote,
+                      fake_connected, .next_request_id = fake_id,
                       .cluster_version = fake_version, fake_downgrade},
     };
     fake.api = api_new(&config);

@@ -974,6 +974,74 @@ static void txns_with_many_operations_are_decoded_in_turns(void **state)
     }
 }
 
+enum { STREAM_RENEWALS = 10 };
+
+/* The streams of one tenant need more than all slots. */
+static void renew_on_follower(void)
+{
+    Pb__LeaseKeepAliveRequest k = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
+    lease_demote(fake.lessor);
+    fake.status.role = RAFT_FOLLOWER;
+    for (int i = 0; i < CALLS; i++) {
+        call_init(&calls[i], "/etcdserverpb.Lease/LeaseKeepAlive");
+        assert_true(api_intercept(fake.api, &calls[i]));
+        for (int n = 0; n < STREAM_RENEWALS; n++) {
+            k.id++;
+            call_pb(&calls[i], &k);
+        }
+    }
+    api_run_scheduler(fake.api);
+    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS);
+    tick(100);
+    assert_int_equal(fake.batch.count,
+                     CALLS * STREAM_RENEWALS - ADMIT_FORWARD_SLOTS);
+}
+
+static void answer_single_renewals(void)
+{
+    for (int i = 0; i < fake.forwarded_count; i++) {
+        fake_renewed(i, 0, 1);
+        api_run_scheduler(fake.api);
+    }
+}
+
+/* The leader renews all but one, and one stream ends in the meantime. */
+static void renewals_without_a_slot_are_batched(void **state)
+{
+    static int64_t ttls_s[CALLS * STREAM_RENEWALS];
+    const int64_t skipped = (CALLS - 2) * STREAM_RENEWALS + 3;
+    renew_on_follower();
+    for (size_t i = 0; i < fake.batch.count; i++) {
+        ttls_s[i] = fake.batch.leases[i] != skipped;
+    }
+    call_end(&calls[CALLS - 1]);
+    fake.batch.done(fake.batch.ctx, ttls_s);
+    assert_int_equal(calls[CALLS - 3].count, STREAM_RENEWALS);
+    assert_int_equal(calls[CALLS - 2].count, 2);
+    answer_single_renewals();
+    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS + 1);
+    assert_int_equal(fake.forwarded, skipped);
+    for (int i = 0; i < CALLS - 1; i++) {
+        assert_int_equal(calls[i].count, STREAM_RENEWALS);
+        call_end(&calls[i]);
+    }
+}
+
+static void renewals_of_a_rejected_batch_wait_for_slots(void **state)
+{
+    renew_on_follower();
+    fake.batch.done(fake.batch.ctx, NULL);
+    fake.batch.count = 0;
+    tick(100);
+    assert_int_equal(fake.batch.count, 0);
+    assert_int_equal(fake.forwarded_count, ADMIT_FORWARD_SLOTS);
+    answer_single_renewals();
+    for (int i = 0; i < CALLS; i++) {
+        assert_int_equal(calls[i].count, STREAM_RENEWALS);
+    }
+    end_calls();
+}
+
 static void forwarded_renewals_take_turns(void **state)
 {
     Pb__LeaseKeepAliveRequest k = PB__LEASE_KEEP_ALIVE_REQUEST__INIT;
@@ -1377,6 +1445,8 @@ int main(void)
         TEST(open_calls_are_limited_for_each_tenant),
         TEST(no_response_is_built_once_others_use_the_tenants_memory),
         TEST(proposals_beyond_the_window_take_turns),
+        TEST(renewals_without_a_slot_are_batched),
+        TEST(renewals_of_a_rejected_batch_wait_for_slots),
         TEST(forwarded_renewals_take_turns),
         TEST(lookups_at_a_frozen_leader_leave_slots_for_renewals),
         TEST(unanswered_renewals_are_limited_for_each_tenant),
