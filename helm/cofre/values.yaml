@@ -377,9 +377,9 @@ resources: { requests: { cpu: 100m, memory: 128Mi } }
 terminationGracePeriodSeconds: 120
 # How many more seconds a surplus pod keeps serving if Kubernetes deletes it
 # while the quorum depends on it. They are added to the pod's grace period. By
-# default 0 if Helm manages the reconciler, or if there are `sidecars` or
-# `initContainers`, which may ignore SIGTERM. Otherwise 3600, with which
-# deleting the namespace can take five minutes.
+# default 0 if there are `sidecars` or `initContainers`, which may ignore
+# SIGTERM. Otherwise 3600, with which deleting the namespace can take five
+# minutes unless the release is uninstalled first.
 scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.

@@ -10,7 +10,6 @@ OPERATIONS=(upgrade scale both bad_tag bad_flag rollback password evict lose_cla
 FAULT_S=12
 # The number of failed writes in a row that counts as an outage. Each may take 5 s.
 OUTAGE_WRITES=4
-GRACE_S=20
 # A rollback may pick any revision, and Helm would keep only ten.
 export HELM_MAX_HISTORY=0
 
@@ -43,7 +42,7 @@ as_root() { # POD WORD...
 }
 
 values() {
-    echo "replicas=$count,podLabels.change=c$change,terminationGracePeriodSeconds=$GRACE_S,$POLICY.enabled=true,\
+    echo "replicas=$count,podLabels.change=c$change,terminationGracePeriodSeconds=20,$POLICY.enabled=true,\
 $POLICY.whenScaled=Delete,auth.rbac.create=true,auth.rbac.existingSecret=root,resources.requests.cpu=5m,\
 backup.enabled=false,backup.resources.requests.cpu=5m,extraEnvVars[0].name=ETCD_BCRYPT_COST,extraEnvVars[0].value=4"
 }
@@ -91,19 +90,11 @@ do_bad_flag() {
     correction=helm_upgrade
 }
 
-# Pods that Helm has created do not wait for the only pod that stays. Without the admission policy,
-# nothing can refuse their deletion, so the reconciler has to undo it, and the user repeats it.
-is_like_kubectl_scale() {
-    [ "$count $down" = "1 cofre-0" ] &&
-        [ "$(kube get pod "$up" -o 'jsonpath={.spec.terminationGracePeriodSeconds}')" = "$GRACE_S" ]
-}
-
 do_render() {
     pick_count
     change=$step
     pick "" "" image.tag=mistyped
     [ -z "$picked" ] || correction=render_and_apply
-    ! is_like_kubectl_scale || may_interrupt=yes
     render_and_apply "$picked"
 }
 
@@ -189,7 +180,7 @@ longest_failure_after() { # LINE
 }
 
 take_step() {
-    local before=$count first_line down='' up correction='' rollback='' may_interrupt='' pods operation
+    local before=$count first_line down='' up correction='' rollback='' pods operation
     mapfile -t pods < <(seq -f cofre-%g 0 $((count - 1)))
     pick "${pods[@]}"
     up=$picked
@@ -209,15 +200,9 @@ take_step() {
     [ -z "$down" ] || bring_back "$down"
     [ -z "$rollback" ] || wait "$rollback"
     ready cofre
-    [ -z "$may_interrupt" ] || render_and_apply
     WAIT_PAUSE_S=3 wait_for 300 has_settled
     serves
     check_writes
-    if [ -n "$may_interrupt" ]; then
-        # Its log has the step that the next line forbids.
-        kube delete pod -l cofre-reconciler=cofre
-        ready cofre
-    fi
     run ! grep -F "bring back" <(reconciler_log)
     # A single pod cannot restart without an interruption.
     if [ "$count" != 1 ] && { [ "$before" != 1 ] || [ "$operation" != evict ]; }; then

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # The reconciler in the situations that a random life does not reach. The release is installed and
-# changed by a user who has rights only in its namespace.
+# changed by a user who has rights only in its namespace. Its pods do not wait after a scale-down,
+# which would hide a mistake of the reconciler.
 load helper
 
 POLICY=persistentVolumeClaimRetentionPolicy
@@ -15,7 +16,7 @@ setup_file() {
     kube create rolebinding owner --role=owner --user=owner
     export HELM_KUBEASUSER=owner
     chart install cofre --set "terminationGracePeriodSeconds=20,$POLICY.enabled=true,$POLICY.whenScaled=Delete" \
-        --set 'extraArgs={--mistyped}'
+        --set 'scaleDownWaitSeconds=0,extraArgs={--mistyped}'
 }
 
 teardown_file() {

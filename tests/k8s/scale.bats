@@ -100,3 +100,20 @@ teardown() {
     has_voters cofre-0 1
     nothing_lost cofre-0
 }
+
+@test "the first manifest without Helm keeps the quorum if it scales down while a pod that stays is down" {
+    upgrade cofre --set replicas=3,terminationGracePeriodSeconds=20
+    wait_for 120 has_voters cofre-0 3
+    take_down cofre-0
+    chart template cofre --kube-version 1.30.0 --no-hooks --set replicas=1,terminationGracePeriodSeconds=20 |
+        kube apply -f -
+    # Longer than terminationGracePeriodSeconds.
+    sleep 30
+    is 1 "$(replicas_of cofre)"
+    nothing_lost cofre-1
+    bring_back cofre-0
+    wait_for 180 is_gone cofre-1
+    wait_for 60 is_gone cofre-2
+    has_voters cofre-0 1
+    nothing_lost cofre-0
+}

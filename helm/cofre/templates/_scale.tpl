@@ -53,11 +53,12 @@ own, users control the restarts. */}}
 {{- end -}}
 
 {{/* A container that ignores SIGTERM would delay every restart by this time, so the default
-applies only to pods without containers of the user, and only where the chart needs it. */}}
+applies only to pods without containers of the user. Pods that Helm creates need it too,
+because they cannot know which tool will scale them down. */}}
 {{- define "cofre.scaleDownWaitSeconds" -}}
 {{- if not (has .Values.scaleDownWaitSeconds (list nil "")) -}}
 {{- int64 .Values.scaleDownWaitSeconds -}}
-{{- else if or .Values.sidecars .Values.initContainers (include "cofre.holdsReplicas" .) -}}
+{{- else if or .Values.sidecars .Values.initContainers -}}
 0
 {{- else -}}
 3600
