@@ -164,12 +164,14 @@ static void check_unasked_stop(const struct set_state *s,
                                const struct set_pod *stopped)
 {
     uint32_t voters = (uint32_t)s->other_voters, others = voters;
+    bool is_complete = true;
     for (const struct set_pod *p = s->pods; p < s->pods + s->recorded; p++) {
         voters += p->role == ROLE_VOTER;
         others += p->role == ROLE_VOTER && p->is_healthy && p != stopped;
+        is_complete &= p->role != ROLE_VOTER || p->is_ready;
     }
     assert_true(others >= members_quorum(voters) ||
-                (stopped->is_ready && voters < 3));
+                (is_complete && voters < 3));
 }
 
 static void check_plan(const struct set_state *s)

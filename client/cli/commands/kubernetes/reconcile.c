@@ -145,30 +145,9 @@ static struct reconcile_outcome reconcile_plan(struct reconciler *r)
     return (struct reconcile_outcome){.done = text, .waiting = text};
 }
 
-static struct reconcile_outcome reconcile_round(struct reconciler *r)
+static struct reconcile_outcome reconcile_act(struct reconciler *r)
 {
-    struct set_state *s = &r->state;
-    size_t shrink_to = (size_t)pflag_int(&r->x->flags, "shrink-to");
-    const char *error = reconciler_observe(r);
-    if (shrink_to && r->is_missing) {
-        return (struct reconcile_outcome){NULL};
-    }
-    /* Without replicas, all pods are stopped and remain members. */
-    if (error || s->replicas <= shrink_to) {
-        return (struct reconcile_outcome){.waiting = error};
-    }
-    /* The running reconciler must not spread the values that a rollback is
-     * about to undo to the pods that remain. */
-    if (shrink_to && r->is_superseded) {
-        error = reconciler_supersede(r);
-        return (struct reconcile_outcome){
-            .waiting = error ? error : "the reconciler has been paused"};
-    }
-    if (shrink_to) {
-        s->wanted = shrink_to;
-        s->recorded = s->replicas; /* the claims are left to the reconciler */
-        s->may_restart = r->is_replacing = false;
-    }
+    const struct set_state *s = &r->state;
     bool has_work = s->recorded > s->wanted, are_all_created = true;
     const char *unready = NULL;
     for (size_t i = 0; i < s->replicas; i++) {
@@ -178,7 +157,7 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
         unready = p->is_ready && !p->is_terminating ? unready : r->pods[i].name;
     }
     if (r->is_replacing && are_all_created) {
-        error = reconciler_hold_pods(r);
+        const char *error = reconciler_hold_pods(r);
         return (struct reconcile_outcome){
             .waiting = error ? error : "a pod has just been replaced"};
     }
@@ -191,6 +170,41 @@ static struct reconcile_outcome reconcile_round(struct reconciler *r)
                    : unready
                        ? arena_printf(&r->round, "%s is not ready", unready)
                        : NULL};
+}
+
+static struct reconcile_outcome reconcile_round(struct reconciler *r)
+{
+    const char *error = reconciler_observe(r);
+    /* Without replicas, all pods are stopped and remain members. */
+    if (error || r->state.replicas == 0) {
+        return (struct reconcile_outcome){.waiting = error};
+    }
+    return reconcile_act(r);
+}
+
+/* A round of the job that precedes a rollback to `count` pods. */
+static struct reconcile_outcome reconcile_shrink_round(struct reconciler *r,
+                                                       size_t count)
+{
+    struct set_state *s = &r->state;
+    const char *error = reconciler_observe(r);
+    if (r->is_missing) {
+        return (struct reconcile_outcome){NULL};
+    }
+    if (error || s->replicas <= count) {
+        return (struct reconcile_outcome){.waiting = error};
+    }
+    /* The running reconciler must not spread the values that a rollback is
+     * about to undo to the pods that remain. */
+    if (r->is_superseded) {
+        error = reconciler_supersede(r);
+        return (struct reconcile_outcome){
+            .waiting = error ? error : "the reconciler has been paused"};
+    }
+    s->wanted = count;
+    s->recorded = s->replicas; /* the claims are left to the reconciler */
+    s->may_restart = r->is_replacing = false;
+    return reconcile_act(r);
 }
 
 static void reconcile_end_round(struct reconciler *r)
@@ -240,7 +254,8 @@ static void reconcile_run(struct cli *x, int argc, char **argv)
     }
     struct reconciler r = {.x = x, .name = argv[0]};
     struct buf last = BUF_INIT(SIZE_MAX);
-    bool is_shrinking = pflag_int(&x->flags, "shrink-to") != 0;
+    size_t shrink_to = (size_t)pflag_int(&x->flags, "shrink-to");
+    bool is_shrinking = shrink_to != 0;
     cli_begin(x, CLI_TEXT_ONLY);
     log_setup(LOG_LEVEL_INFO, LOG_JSON, STDERR_FILENO);
     signal(SIGTERM,
@@ -252,7 +267,9 @@ static void reconcile_run(struct cli *x, int argc, char **argv)
     }
     arena_init(&r.round);
     for (uint64_t step_ms = clock_rough_ms();; reconcile_end_round(&r)) {
-        struct reconcile_outcome outcome = reconcile_round(&r);
+        struct reconcile_outcome outcome =
+            is_shrinking ? reconcile_shrink_round(&r, shrink_to)
+                         : reconcile_round(&r);
         reconcile_report(outcome, &last);
         step_ms = outcome.done ? clock_rough_ms() : step_ms;
         uint64_t waited_ms = clock_rough_ms() - step_ms;

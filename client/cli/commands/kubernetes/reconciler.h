@@ -35,7 +35,7 @@ struct reconciler {
     /* The rest is valid for one round. */
     struct arena round;
     json_t *set;
-    bool is_missing;
+    bool is_missing;    /* the set does not exist */
     bool is_superseded; /* the set belongs to another revision of the release */
     bool is_replacing;
     struct set_state state;
@@ -52,7 +52,8 @@ struct reconciler {
 const char *reconciler_observe(struct reconciler *r);
 /* Sets the password flag from the Secret of --password-secret. */
 const char *reconciler_read_password(struct reconciler *r);
-/* These four fail if the set has changed since it was read. */
+/* These four fail if the set has changed since it was read. The first clears
+ * RECONCILER_RELEASE, which pauses all reconcilers until Helm sets it again. */
 const char *reconciler_supersede(struct reconciler *r);
 const char *reconciler_scale(struct reconciler *r, size_t replicas,
                              size_t wanted);
