@@ -83,6 +83,8 @@ void api_expire_stop(struct api *a);
 api_method api_keepalive;
 void api_keepalive_half_close(struct grpc_call *call);
 void api_keepalive_end(struct grpc_call *call);
+
+/* ---- keepalive_forward.c ---- */
 /* Forwards the renewals that wait for a slot in one request. */
 void api_keepalive_batch(struct api *a);
 

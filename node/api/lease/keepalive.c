@@ -4,11 +4,6 @@
  * several at a time. A client with too many pending requests or unread
  * responses is stopped by flow control.
  *
- * etcd's protocol takes a connection for each forwarded renewal, so their
- * number is limited, and a distant follower could not keep up. Renewals that
- * wait for a slot are therefore sent as one batch in each tick. Those that the
- * batch does not renew, for whatever reason, wait for a slot again.
- *
  * A deposed leader that was stopped or partitioned may not know of its
  * successor, which will expire the lease on its own schedule. So each renewal
  * waits for a read index (Raft dissertation, section 6.4); all renewals of a
@@ -17,51 +12,8 @@
  */
 #include <stdlib.h>
 
-#include "internal.h"
+#include "keepalive.h"
 #include "proto/proto.h"
-
-struct renewal {
-    struct list link;
-    /* NULL: it ended while the request was forwarded. */
-    struct api_stream *stream;
-    struct api *api;
-    struct api_tenant *tenant; /* This tenant holds the forwarding slot. */
-    struct waiter wait;
-    bool is_forwarded; /* the leader has been asked */
-    bool was_batched;
-    /* The leader's response, which waits for those of earlier requests. */
-    bool is_answered;
-    int err;
-    int64_t ttl_s;
-    int64_t id;
-    int64_t revision; /* for the header; read before the renewal */
-    uint64_t started_ms;
-};
-
-struct keepalive {
-    struct api_stream *stream;
-    /* List of struct renewal; the first one is being handled. */
-    struct list queue;
-    uint32_t count;
-    /* The first `confirmed` renewals of the queue arrived before a confirmed
-     * read index. */
-    uint32_t confirmed;
-    uint32_t pending_confirmed; /* value of `confirmed` once `read` is done */
-    bool is_reading;
-    bool is_held; /* grpc_call_hold() stops the client */
-    bool half_closed;
-    struct replica_read read;
-    /* The stream waits here for its turn to forward a renewal. */
-    struct waiter turn;
-    bool has_turn;
-    struct list stalled_link; /* in api_leases.stalled */
-};
-
-struct renewal_batch {
-    size_t count;
-    struct renewal *renewals[API_KEEPALIVE_BATCH_MAX];
-    int64_t leases[API_KEEPALIVE_BATCH_MAX];
-};
 
 static void api_keepalive_answer_renewal(struct renewal *r, int64_t ttl_s)
 {
@@ -99,53 +51,6 @@ static void keepalive_end_renewal(struct renewal *r, int err, int64_t ttl_s)
     free(r);
 }
 
-static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s);
-
-static bool keepalive_take_turn(struct waiter *w);
-
-/* False: the stream has to wait for its turn. */
-static bool keepalive_may_forward(struct keepalive *ka)
-{
-    bool may =
-        ka->has_turn ||
-        api_slot_is_free(ka->stream->api, api_charged_tenant(ka->stream->call),
-                         QUEUE_FORWARD);
-    ka->has_turn = false;
-    if (!may && list_empty(&ka->turn.link)) {
-        api_queue_add(ka->stream->call, QUEUE_FORWARD, &ka->turn,
-                      keepalive_take_turn);
-    }
-    if (!may && list_empty(&ka->stalled_link)) {
-        list_append(&ka->stream->api->leases->stalled, &ka->stalled_link);
-    }
-    return may;
-}
-
-/* Forwards those of the first renewals in the queue that are not forwarded
- * yet. */
-static void keepalive_forward(struct keepalive *ka)
-{
-    struct api *a = ka->stream->api;
-    uint32_t count = 0;
-    ka->confirmed = 0;
-    list_each(it, next, &ka->queue)
-    {
-        struct renewal *r = container_of(it, struct renewal, link);
-        if (count++ == API_KEEPALIVE_FORWARDS_MAX ||
-            (!r->is_forwarded && !keepalive_may_forward(ka))) {
-            break;
-        }
-        if (!r->is_forwarded) {
-            r->is_forwarded = true;
-            r->tenant = api_charged_tenant(ka->stream->call);
-            api_slot_take(a, r->tenant, QUEUE_FORWARD);
-            r->revision = mvcc_revision(*a->mvcc);
-            a->config.callbacks.forward_keepalive(
-                a->config.callbacks.ctx, r->id, api_keepalive_forwarded, r);
-        }
-    }
-}
-
 /* True: the response is sent, and r is freed. */
 static bool keepalive_try_renewal(struct renewal *r)
 {
@@ -170,13 +75,7 @@ static bool keepalive_try_renewal(struct renewal *r)
     return true;
 }
 
-static void keepalive_run_queue(struct api_stream *s);
 static bool keepalive_poll(struct waiter *w);
-
-static struct renewal *keepalive_first(struct keepalive *ka)
-{
-    return container_of(ka->queue.next, struct renewal, link);
-}
 
 static void api_keepalive_read_done(struct replica_read *rd, int err)
 {
@@ -195,7 +94,7 @@ static void api_keepalive_read_done(struct replica_read *rd, int err)
     } else {
         keepalive_end_renewal(r, err, 0);
     }
-    keepalive_run_queue(ka->stream);
+    api_keepalive_run_queue(ka->stream);
 }
 
 /* If only the first renewals may pass, the others get a read of their own. */
@@ -247,7 +146,7 @@ static void keepalive_handle_queue(struct api_stream *s)
         }
         if (r->is_forwarded && !r->is_answered) {
             if (!api_is_leader(a)) {
-                keepalive_forward(ka);
+                api_keepalive_forward(ka);
             }
             return;
         }
@@ -264,7 +163,7 @@ static void keepalive_handle_queue(struct api_stream *s)
         if (lease_is_primary(a->config.lessor) || api_is_leader(a)) {
             api_wait_for(a, &r->wait, keepalive_poll);
         } else {
-            keepalive_forward(ka);
+            api_keepalive_forward(ka);
         }
         return;
     }
@@ -307,115 +206,12 @@ static void keepalive_drained(struct grpc_call *call)
     }
 }
 
-static void keepalive_run_queue(struct api_stream *s)
+void api_keepalive_run_queue(struct api_stream *s)
 {
     keepalive_handle_queue(s);
     if (grpc_call_alive(s->call)) {
         keepalive_control_flow(s);
     }
-}
-
-static void keepalive_take_response(struct renewal *r, int err, int64_t ttl_s)
-{
-    struct api_stream *s = r->stream;
-    if (!s) {
-        free(r);
-        return;
-    }
-    r->is_answered = true;
-    r->err = err;
-    r->ttl_s = ttl_s;
-    if (r == keepalive_first(s->state)) {
-        keepalive_run_queue(s);
-    }
-}
-
-static void api_keepalive_forwarded(void *ctx, int err, int64_t ttl_s)
-{
-    struct renewal *r = ctx;
-    api_slot_release(r->api, r->tenant, QUEUE_FORWARD);
-    keepalive_take_response(r, err, ttl_s);
-}
-
-/* If this member has become the leader, the queue may wait for something else.
- */
-static bool keepalive_is_forwarding(struct keepalive *ka)
-{
-    return !list_empty(&ka->queue) && !ka->is_reading &&
-           list_empty(&keepalive_first(ka)->wait.link);
-}
-
-static bool keepalive_take_turn(struct waiter *w)
-{
-    struct keepalive *ka = container_of(w, struct keepalive, turn);
-    if (keepalive_is_forwarding(ka)) {
-        ka->has_turn = true;
-        keepalive_run_queue(ka->stream);
-        ka->has_turn = false;
-    }
-    return true;
-}
-
-static void keepalive_batch_done(void *ctx, const int64_t *ttls_s)
-{
-    struct renewal_batch *b = ctx;
-    for (size_t i = 0; i < b->count; i++) {
-        struct renewal *r = b->renewals[i];
-        int64_t ttl_s = ttls_s ? ttls_s[i] : 0;
-        if (ttl_s > 0 || r->stream == NULL) {
-            keepalive_take_response(r, 0, ttl_s);
-            continue;
-        }
-        r->is_forwarded = false;
-        if (keepalive_is_forwarding(r->stream->state)) {
-            keepalive_run_queue(r->stream);
-        }
-    }
-    free(b);
-}
-
-static void keepalive_add_to_batch(struct keepalive *ka,
-                                   struct renewal_batch *b)
-{
-    uint32_t count = 0;
-    list_each(it, next, &ka->queue)
-    {
-        struct renewal *r = container_of(it, struct renewal, link);
-        if (count++ == API_KEEPALIVE_FORWARDS_MAX) {
-            break;
-        }
-        if (!r->is_forwarded && !r->was_batched) {
-            r->is_forwarded = r->was_batched = true;
-            r->revision = mvcc_revision(*r->api->mvcc);
-            b->leases[b->count] = r->id;
-            b->renewals[b->count++] = r;
-        }
-    }
-}
-
-void api_keepalive_batch(struct api *a)
-{
-    struct list *stalled = &a->leases->stalled;
-    if (list_empty(stalled) || api_is_leader(a)) {
-        return;
-    }
-    struct renewal_batch *b = mem_alloc(sizeof *b);
-    b->count = 0;
-    while (!list_empty(stalled) &&
-           b->count + API_KEEPALIVE_FORWARDS_MAX <= API_KEEPALIVE_BATCH_MAX) {
-        struct keepalive *ka =
-            container_of(stalled->next, struct keepalive, stalled_link);
-        list_remove(&ka->stalled_link);
-        if (keepalive_is_forwarding(ka)) {
-            keepalive_add_to_batch(ka, b);
-        }
-    }
-    if (b->count == 0) {
-        free(b);
-        return;
-    }
-    a->config.callbacks.forward_keepalives(a->config.callbacks.ctx, b->leases,
-                                           b->count, keepalive_batch_done, b);
 }
 
 static bool keepalive_poll(struct waiter *w)
@@ -431,7 +227,7 @@ static bool keepalive_poll(struct waiter *w)
         if (!leading) {
             /* Leadership was lost in the meantime: ask the new leader. */
             list_remove(&r->wait.link);
-            keepalive_forward(s->state);
+            api_keepalive_forward(s->state);
             return true;
         }
         bool exists = lease_exists(a->config.lessor, r->id);
@@ -443,7 +239,7 @@ static bool keepalive_poll(struct waiter *w)
             return false;
         }
     }
-    keepalive_run_queue(s);
+    api_keepalive_run_queue(s);
     return true;
 }
 
@@ -478,7 +274,7 @@ void api_keepalive(struct grpc_call *call, struct slice message)
     ka->count++;
     api_charged_tenant(call)->renewal_count++;
     if (ka->count == 1 || keepalive_first(ka)->is_forwarded) {
-        keepalive_run_queue(s);
+        api_keepalive_run_queue(s);
     } else {
         keepalive_control_flow(s);
     }
