@@ -4,8 +4,8 @@
 # After a scale-down, the pods with the highest ordinals leave the cluster within SECONDS, highest
 # first. Any other pod remains a member, because Kubernetes is only restarting or rescheduling it,
 # or is stopping all pods (0 replicas). Before a restart, it waits for up to SECONDS until the
-# cluster can serve without it. A pod that cannot leave keeps its node running for up to
-# EXTRA-SECONDS more, as long as the quorum depends on it.
+# cluster can serve without it. A voter that cannot leave keeps its node running for up to
+# EXTRA-SECONDS more.
 set -eu
 set_name=$1 patience_s=$2 extra_s=${3:-0} ends_s=$(($(date +%s) + $2))
 limit_s=$((ends_s + extra_s))
@@ -33,10 +33,18 @@ is_voter() {
 
 # Fails once the release has been uninstalled or scaled to 0, but not if the API server is down.
 is_needed() {
-    case $(cofrectl replicas "$set_name" 2>&1) in 0 | *"HTTP status 40"[134]*) return 1 ;; esac
+    replicas=$(cofrectl replicas "$set_name" 2>&1)
+    case $replicas in
+    0 | *"HTTP status 40"[134]*) return 1 ;;
+    "" | *[!0-9]*) replicas=$wanted ;;
+    esac
     is_voter || return 1
     verdict=$(cofrectl member ok-to-stop 2>&1)
-    [ $? != 7 ] || return 0
+    case $? in
+    7) return 0 ;;
+    # The cluster can spare this voter, but other surplus ones may leave or stop with it.
+    0) [ "$number" -lt "$replicas" ] || return 0 ;;
+    esac
     # The password may have changed since the pod's start.
     echo "$verdict" | grep -qE 'authentication failed|user name is empty|permission denied'
 }

@@ -271,6 +271,27 @@ was_asked() { # COUNT
 }
 
 # bats test_tags=safety
+@test "a surplus pod that the cluster could spare keeps serving until it has left" {
+    local leaving
+    render_pod replicas=3,terminationGracePeriodSeconds=20
+    pods_ask
+    replicas_are 3
+    run_pods 0 1 2
+    in_pod 0 cofrectl member ok-to-stop --wait 120
+    replicas_are 1
+    stop_pods 1 >hook.log 3>&- &
+    leaving=$!
+    wait_for 30 grep -qE "serving until|not leaving" hook.log
+    # Longer than the 5 s that the hook has without scaleDownWaitSeconds.
+    sleep 7
+    run ! grep "not leaving" hook.log
+    # The node of a member that has left stops, and the hook ends with it.
+    stop_pods 2 || true
+    wait "$leaving" || true
+    has_voters 1
+}
+
+# bats test_tags=safety
 @test "a single pod without data waits for the pods that may still be members" {
     render_pod replicas=1
     pods_ask
