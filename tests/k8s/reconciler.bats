@@ -36,6 +36,11 @@ uids() {
     kube get pods -l app.kubernetes.io/name=cofre -o 'jsonpath={.items[*].metadata.uid}'
 }
 
+# A pod that has just joined may get the new template before the highest one.
+has_mistyped_pod() {
+    has "$(kube get pods -o 'jsonpath={.items[*].spec.containers[0].args}')" mistyped
+}
+
 @test "a corrected value repairs a release that has never started, and --wait waits for that" {
     wait_for 60 is_another cofre-0 ""
     change --set-json 'extraArgs=[]' --wait
@@ -110,7 +115,7 @@ uids() {
     change
     uid=$(uid_of cofre-0)
     change --set 'replicas=3,extraArgs={--mistyped}'
-    wait_for 120 has_lines 1 mistyped kube get pod cofre-2 -o 'jsonpath={.spec.containers[0].args}'
+    wait_for 120 has_mistyped_pod
     "$HELM" -n "$NS" rollback cofre --wait
     is "$uid" "$(uid_of cofre-0)"
     has_voters cofre-0 1
