@@ -39,6 +39,8 @@ N=${N:-100000}
 . "$here/real.sh"
 # shellcheck source=tests/bench/production.sh
 . "$here/production.sh"
+# shellcheck source=tests/bench/sustained.sh
+. "$here/sustained.sh"
 # shellcheck source=tests/bench/standby.sh
 . "$here/standby.sh"
 
@@ -56,7 +58,7 @@ etcd=$(find_etcd || true)
 [ $# -gt 0 ] || set -- real
 for what; do
     case $what in
-    production | paths | timeline | cloud) "$what" "$etcd" ;;
+    production | paths | timeline | cloud | sustained) "$what" "$etcd" ;;
     real | real_more)
         real_heading "etcd's Go client"
         real_baseline

@@ -121,8 +121,8 @@ func (o *object) read(client *clientv3.Client) {
 	}
 }
 
-// watchAges records for each event the time since its write began.
-func watchAges(client *clientv3.Client, prefix string, ages *durations) {
+// watchAges reports for each event the time since its write began.
+func watchAges(client *clientv3.Client, prefix string, report func(age time.Duration)) {
 	responses := client.Watch(clientv3.WithRequireLeader(ctx), prefix,
 		clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
 	<-responses
@@ -130,7 +130,7 @@ func watchAges(client *clientv3.Client, prefix string, ages *durations) {
 		for response := range responses {
 			must(response.Err())
 			for _, event := range response.Events {
-				ages.add(time.Since(time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))))
+				report(time.Since(time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))))
 			}
 		}
 	}()
@@ -193,7 +193,7 @@ func kubernetes() string {
 	for _, kind := range kinds {
 		objects = append(objects, listObjects(servers[0], kind.prefix, kind.bytes))
 		for _, server := range servers[:watchers] {
-			watchAges(server, kind.prefix, &ages)
+			watchAges(server, kind.prefix, ages.add)
 		}
 	}
 	run := func(seconds float64) (took time.Duration) {

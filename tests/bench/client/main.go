@@ -35,10 +35,11 @@ var (
 	connections = flag.Int("connections", 16, "number of connections")
 	inFlight    = flag.Int("in-flight", 32, "requests in progress on each connection")
 	isBaseline  = flag.Bool("baseline", false, "the server has no store, so its responses are empty")
-	serverPIDs  = flag.String("pid", "", "the server's process; for kubernetes, several with commas")
-	rate        = flag.Float64("rate", 1000, "writes per second of kubernetes")
+	serverPIDs  = flag.String("pid", "", "the server's process; for kubernetes and sustained, several with commas")
+	rate        = flag.Float64("rate", 1000, "writes per second of kubernetes and sustained")
 	reads       = flag.Bool("reads", false, "kubernetes gets its objects instead of updating them")
-	seconds     = flag.Float64("seconds", 10, "duration of kubernetes")
+	seconds     = flag.Float64("seconds", 10, "duration of kubernetes and sustained")
+	seriesPath  = flag.String("series", "series.json", "the file in which sustained saves its measurements")
 
 	url   string
 	noise string
@@ -159,8 +160,10 @@ func main() {
 		fmt.Println(reconnect())
 	case "kubernetes":
 		fmt.Println(kubernetes())
+	case "sustained":
+		fmt.Println(sustained())
 	default:
-		fmt.Fprintln(os.Stderr, "usage: client [FLAG...] URL put|get|mixed|leases|idle|reconnect|kubernetes")
+		fmt.Fprintln(os.Stderr, "usage: client [FLAG...] URL put|get|mixed|leases|idle|reconnect|kubernetes|sustained")
 		os.Exit(2)
 	}
 }

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"encoding/json/v2"
+	"math"
+	"os"
+	"sync"
+	"time"
+)
+
+const (
+	slotLength = 20 * time.Millisecond
+	// A write that takes longer counts as stalled.
+	stallLimit = 20 * time.Millisecond
+	// Each bucket of a histogram is this much wider than the previous one.
+	bucketRatio = 1.02
+)
+
+// A histogram counts durations from a microsecond to six minutes, in constant memory.
+type histogram [1000]uint32
+
+func (h *histogram) add(took time.Duration) {
+	bucket := math.Log(max(1, float64(took)/float64(time.Microsecond))) / math.Log(bucketRatio)
+	h[min(int(bucket), len(h)-1)]++
+}
+
+func (h *histogram) count() (total int) {
+	for _, n := range h {
+		total += int(n)
+	}
+	return total
+}
+
+// ms returns the upper bound of the bucket that holds the quantile, or 0 if there is none.
+func (h *histogram) ms(quantile float64) float64 {
+	rest := int(math.Ceil(quantile * float64(h.count())))
+	for bucket, n := range h {
+		if rest -= int(n); n > 0 && rest <= 0 {
+			return math.Pow(bucketRatio, float64(bucket+1)) / 1e3
+		}
+	}
+	return 0
+}
+
+// A slot describes the writes that were due in one slotLength, and the work done in that time.
+type slot struct {
+	Writes     int     `json:"writes"`
+	Stalled    int     `json:"stalled"`
+	LongestMs  float64 `json:"longest_ms"`
+	LateMs     float64 `json:"late_ms"` // the generator's longest delay before a request
+	OldestMs   float64 `json:"oldest_ms"`
+	Compaction bool    `json:"compaction"`
+	List       bool    `json:"list"`
+	Flushing   int     `json:"flushing"` // a bit for each member whose store thread has run
+	Faults     int     `json:"faults"`   // page faults of the members that have read from the disk
+}
+
+type second struct {
+	latencies histogram
+	P50Ms     float64 `json:"p50_ms"`
+	P99Ms     float64 `json:"p99_ms"`
+	MemoryMiB float64 `json:"memory_mib"` // of all members
+	StoreMiB  float64 `json:"store_mib"`  // of the first member
+}
+
+// A series holds the measurements of a run by their time, and ignores those outside the run.
+type series struct {
+	mutex     sync.Mutex
+	began     time.Time
+	latencies histogram
+	delays    histogram
+	SlotS     float64  `json:"slot_s"`
+	Slots     []slot   `json:"slots"`
+	Seconds   []second `json:"seconds"`
+}
+
+func newSeries(began time.Time, seconds int) *series {
+	return &series{began: began, SlotS: slotLength.Seconds(),
+		Slots: make([]slot, seconds*int(time.Second/slotLength)), Seconds: make([]second, seconds)}
+}
+
+func (s *series) update(at time.Time, change func(*slot, *second)) {
+	offset := at.Sub(s.began)
+	if offset >= 0 && int(offset/time.Second) < len(s.Seconds) {
+		s.mutex.Lock()
+		defer s.mutex.Unlock()
+		change(&s.Slots[offset/slotLength], &s.Seconds[offset/time.Second])
+	}
+}
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1e3 }
+
+func (s *series) addWrite(due time.Time, late, took time.Duration) {
+	s.update(due, func(sl *slot, sec *second) {
+		s.delays.add(late)
+		s.latencies.add(took)
+		sec.latencies.add(took)
+		sl.Writes++
+		sl.LongestMs = max(sl.LongestMs, milliseconds(took))
+		sl.LateMs = max(sl.LateMs, milliseconds(late))
+		if took > stallLimit {
+			sl.Stalled++
+		}
+	})
+}
+
+func (s *series) addEvent(age time.Duration) {
+	s.update(time.Now().Add(-age), func(sl *slot, _ *second) { sl.OldestMs = max(sl.OldestMs, milliseconds(age)) })
+}
+
+// markSince changes each slot between from and now.
+func (s *series) markSince(from time.Time, mark func(*slot)) {
+	first := s.began.Add(from.Sub(s.began).Truncate(slotLength))
+	for at, now := first, time.Now(); at.Before(now); at = at.Add(slotLength) {
+		s.update(at, func(sl *slot, _ *second) { mark(sl) })
+	}
+}
+
+// save writes the series as JSON, and returns its maxima.
+func (s *series) save(path string) (oldestMs, memoryMiB float64) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for _, sl := range s.Slots {
+		oldestMs = max(oldestMs, sl.OldestMs)
+	}
+	for i := range s.Seconds {
+		sec := &s.Seconds[i]
+		sec.P50Ms, sec.P99Ms = sec.latencies.ms(0.5), sec.latencies.ms(0.99)
+		memoryMiB = max(memoryMiB, sec.MemoryMiB)
+	}
+	text, err := json.Marshal(s)
+	must(err)
+	must(os.WriteFile(path, text, 0o644))
+	return oldestMs, memoryMiB
+}
