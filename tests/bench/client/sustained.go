@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,6 +96,8 @@ func recordSizes(server *clientv3.Client, s *series) {
 // sustained is like kubernetes, but with the objects, lists and compactions of a very large
 // cluster, and for runs of any length. The baseline gets only the writes.
 func sustained() string {
+	// A large heap would spend the generator's time on page faults.
+	debug.SetGCPercent(100)
 	var servers []*clientv3.Client
 	for url = range strings.SplitSeq(url, ",") {
 		servers = append(servers, connect())
