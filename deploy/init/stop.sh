@@ -31,8 +31,9 @@ is_voter() {
     ! cofrectl endpoint status -w json 2>/dev/null | grep -q '"isLearner":true'
 }
 
-# Fails once the release has been uninstalled or scaled to 0, but not if the API server is down.
-is_needed() {
+# Succeeds while this node is a surplus voter, or one that the quorum needs. Fails once the release
+# has been uninstalled or scaled to 0, but not if the API server is down.
+must_serve() {
     replicas=$(cofrectl replicas "$set_name" 2>&1)
     case $replicas in
     0 | *"HTTP status 40"[134]*) return 1 ;;
@@ -77,8 +78,8 @@ done
 say "leaving the cluster, which is scaling down to $wanted nodes"
 # The command fails until it is this pod's turn.
 until answer=$(cofrectl host leave --statefulset "$set_name" --replicas "$wanted" 2>&1); do
-    if [ "$extra_s" != 0 ] && is_needed; then
-        [ -n "${is_waiting:-}" ] || say "serving until the cluster keeps its quorum without this node: $answer"
+    if [ "$extra_s" != 0 ] && must_serve; then
+        [ -n "${is_waiting:-}" ] || say "serving until this node can leave the cluster: $answer"
         # Each attempt on the leader tries to transfer leadership, which delays writes. After the
         # first SECONDS, attempts are therefore rare until the missing node is back.
         [ "$(date +%s)" -lt $((limit_s - extra_s)) ] || cofrectl member ok-to-stop --wait 30 >/dev/null 2>&1 || true
