@@ -375,11 +375,11 @@ resources: { requests: { cpu: 100m, memory: 128Mi } }
 # How many seconds a pod has to transfer leadership, leave the cluster on
 # scale-down, and close its files.
 terminationGracePeriodSeconds: 120
-# How many more seconds a surplus pod keeps serving if Kubernetes deletes it
-# while the quorum depends on it. They are added to the pod's grace period. By
-# default 0 if there are `sidecars` or `initContainers`, which may ignore
-# SIGTERM. Otherwise 3600, with which deleting the namespace can take five
-# minutes unless the release is uninstalled first.
+# How many more seconds a surplus voter keeps serving if Kubernetes deletes its
+# pod before it can leave the cluster. They are added to the pod's grace period,
+# except when the reconciler deletes it. By default 0 if there are `sidecars` or
+# `initContainers`, which may ignore SIGTERM. Otherwise 3600, with which deleting
+# the namespace can take five minutes unless the release is uninstalled first.
 scaleDownWaitSeconds: ""
 pdb:
   # Creates a PodDisruptionBudget, so that a drain evicts one pod at a time.

@@ -113,13 +113,30 @@ static const char *objects_read_record(struct reconciler *r)
                : reconciler_record(r, s->replicas);
 }
 
+static const json_t *objects_node_container(const json_t *pod)
+{
+    return objects_element(kube_find(pod, "spec.containers"), "name", "cofre");
+}
+
+/* The preStop hook is "cofre-stop STATEFULSET SECONDS [EXTRA-SECONDS]", and the
+ * pod's period includes the latter. */
+static int64_t objects_grace_s(const json_t *pod)
+{
+    const json_t *hook = kube_find(objects_node_container(pod),
+                                   "lifecycle.preStop.exec.command");
+    const char *extra = json_string_value(json_array_get(hook, 3));
+    int64_t extra_s = extra ? strtoll(extra, NULL, 10) : 0;
+    int64_t whole_s = json_integer_value(
+        kube_find(pod, "spec.terminationGracePeriodSeconds"));
+    /* An admission webhook may have lowered the period. */
+    return extra_s < whole_s ? whole_s - extra_s : whole_s;
+}
+
 /* An upgrade may turn TLS on or off, so each pod has its own scheme. */
 static bool objects_has_client_tls(const json_t *pod)
 {
     static const char flag[] = "--listen-client-urls=";
-    const json_t *node =
-        objects_element(kube_find(pod, "spec.containers"), "name", "cofre");
-    const json_t *args = kube_find(node, "args");
+    const json_t *args = kube_find(objects_node_container(pod), "args");
     bool has_tls = false;
     for (size_t i = 0; i < json_array_size(args); i++) {
         const char *word = json_string_value(json_array_get(args, i));
@@ -163,6 +180,8 @@ static const char *objects_read_pod(struct reconciler *r, size_t ordinal)
                    kube_text(r->set, "status.updateRevision")) != 0,
     };
     p->uid = arena_strdup(&r->round, kube_text(pod, "metadata.uid"));
+    p->is_scheduled = *kube_text(pod, "spec.nodeName");
+    p->grace_s = objects_grace_s(pod);
     p->url = arena_printf(&r->round, "%s://%s.%s:2379",
                           objects_has_client_tls(pod) ? "https" : "http",
                           p->name, pflag_text(&r->x->flags, "domain"));
@@ -217,25 +236,33 @@ static json_t *objects_operation(const char *op, const char *path,
                      value);
 }
 
-/* Sets a field and an annotation, and takes the reference to `value`. The
- * resourceVersion is no precondition, because it changes with the status. */
+/* A patch that fails if the set has changed since it was read. It ignores the
+ * resourceVersion, which also changes with the status. */
+static json_t *objects_preconditions(const struct reconciler *r)
+{
+    json_t *generation = kube_find(r->set, "metadata.generation");
+    json_t *annotations = kube_find(r->set, "metadata.annotations");
+    return json_pack("[o, o]",
+                     objects_operation("test", "/metadata/generation",
+                                       json_incref(generation)),
+                     objects_operation("test", "/metadata/annotations",
+                                       json_incref(annotations)));
+}
+
+/* Sets a field and an annotation, and takes the reference to `value`. */
 static const char *objects_patch_set(struct reconciler *r, const char *path,
                                      json_t *value, const char *annotation,
                                      const char *text)
 {
-    json_t *generation = kube_find(r->set, "metadata.generation");
     json_t *before = kube_find(r->set, "metadata.annotations");
     json_t *after = before ? json_copy(before) : json_object();
+    json_t *patch = objects_preconditions(r);
     json_object_set_new(after, annotation, json_string(text));
-    const char *error = objects_change(
-        r, "PATCH", "statefulsets", r->name,
-        json_pack("[o, o, o, o]",
-                  objects_operation("test", "/metadata/generation",
-                                    json_incref(generation)),
-                  objects_operation("test", "/metadata/annotations",
-                                    json_incref(before)),
-                  objects_operation("add", "/metadata/annotations", after),
-                  objects_operation("add", path, value)));
+    json_array_append_new(
+        patch, objects_operation("add", "/metadata/annotations", after));
+    json_array_append_new(patch, objects_operation("add", path, value));
+    const char *error =
+        objects_change(r, "PATCH", "statefulsets", r->name, patch);
     /* A server-side apply, as in Helm 4, fails on a field that another manager
      * has changed, so the fields are given back to their owners. */
     json_t *owners = kube_find(r->set, "metadata.managedFields");
@@ -270,11 +297,27 @@ static json_t *objects_partition(size_t partition)
                      "partition", (int)partition);
 }
 
+/* Takes the reference to `strategy`. `pod`: for RECONCILER_REPLACING. */
+static const char *objects_set_strategy(struct reconciler *r, json_t *strategy,
+                                        const char *pod)
+{
+    return objects_patch_set(r, "/spec/updateStrategy", strategy,
+                             RECONCILER_REPLACING, pod);
+}
+
 const char *reconciler_hold_pods(struct reconciler *r)
 {
-    return objects_patch_set(r, "/spec/updateStrategy",
-                             objects_partition(RECONCILER_HOLD_PARTITION),
-                             RECONCILER_REPLACING, "");
+    return objects_set_strategy(r, objects_partition(RECONCILER_HOLD_PARTITION),
+                                "");
+}
+
+const char *reconciler_delete_pod(struct reconciler *r, size_t ordinal)
+{
+    const struct reconciler_pod *p = &r->pods[ordinal];
+    return objects_change(r, "DELETE", "pods", p->name,
+                          json_pack("{s:{s:s}, s:I}", "preconditions", "uid",
+                                    p->uid, "gracePeriodSeconds",
+                                    (json_int_t)p->grace_s));
 }
 
 /* A partition would also release the outdated pods above this one. OnDelete is
@@ -287,17 +330,26 @@ const char *reconciler_replace_pod(struct reconciler *r, size_t ordinal)
         const struct set_pod *above = &r->state.pods[i];
         is_highest &= !above->is_outdated || above->is_terminating;
     }
-    const char *error =
-        objects_patch_set(r, "/spec/updateStrategy",
-                          is_highest ? objects_partition(ordinal)
-                                     : json_pack("{s:s}", "type", "OnDelete"),
-                          RECONCILER_REPLACING, p->name);
+    /* The partition makes Kubernetes delete the pod. But one that no kubelet
+     * has to stop would return with its old template before the partition is
+     * set. */
+    bool is_deleted_first = is_highest && p->is_scheduled;
+    const char *error = NULL;
+    if (is_deleted_first) {
+        error = objects_change(r, "PATCH", "statefulsets", r->name,
+                               objects_preconditions(r));
+        error = error ? error : reconciler_delete_pod(r, ordinal);
+    }
     if (error) {
         return error;
     }
-    return objects_change(
-        r, "DELETE", "pods", p->name,
-        json_pack("{s:{s:s}}", "preconditions", "uid", p->uid));
+    error = objects_set_strategy(r,
+                                 is_highest
+                                     ? objects_partition(ordinal)
+                                     : json_pack("{s:s}", "type", "OnDelete"),
+                                 p->name);
+    return error || is_deleted_first ? error
+                                     : reconciler_delete_pod(r, ordinal);
 }
 
 const char *reconciler_record(struct reconciler *r, size_t count)

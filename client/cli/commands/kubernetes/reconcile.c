@@ -65,10 +65,17 @@ static const char *reconcile_obstacle_text(enum plan_obstacle obstacle)
 static const char *reconcile_remove(struct reconciler *r, size_t ordinal)
 {
     const struct set_state *s = &r->state;
-    const char *refusal = r->pods[ordinal].member_id
-                              ? reconciler_remove_member(r, ordinal)
-                              : NULL;
+    bool is_member = r->pods[ordinal].member_id != 0;
+    const char *refusal =
+        is_member ? reconciler_remove_member(r, ordinal) : NULL;
     if (refusal || ordinal + 1 != s->replicas) {
+        return refusal;
+    }
+    /* Any other pod may yet join, so its hook must see the lower replicas. */
+    if (is_member && r->pods[ordinal].is_scheduled) {
+        refusal = reconciler_delete_pod(r, ordinal);
+    }
+    if (refusal) {
         return refusal;
     }
     bool is_shrinking = pflag_int(&r->x->flags, "shrink-to") != 0;

@@ -24,6 +24,8 @@ struct reconciler_pod {
     const char *name, *uid;
     const char *url;    /* for clients */
     uint64_t member_id; /* 0: none */
+    bool is_scheduled;
+    int64_t grace_s; /* without the wait after a scale-down */
 };
 
 struct reconciler {
@@ -52,6 +54,10 @@ struct reconciler {
 const char *reconciler_observe(struct reconciler *r);
 /* Sets the password flag from the Secret of --password-secret. */
 const char *reconciler_read_password(struct reconciler *r);
+/* Deletes a pod that the quorum does not need, with its `grace_s`. The kubelet
+ * keeps the period of the first deletion, so call this before a change of the
+ * set makes Kubernetes delete the pod. */
+const char *reconciler_delete_pod(struct reconciler *r, size_t ordinal);
 /* These four fail if the set has changed since it was read. The first clears
  * RECONCILER_RELEASE, which pauses all reconcilers until Helm sets it again. */
 const char *reconciler_supersede(struct reconciler *r);
