@@ -19,6 +19,14 @@ def text(x: float, y: float, content: str, anchor: str = "middle") -> str:
     return f'<text x="{x:g}" y="{y:g}" text-anchor="{anchor}">{content}</text>'
 
 
+def head(title: str, width: int, height: int) -> list[str]:
+    return [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="13">',
+        f"<title>{title}</title>",
+        f'<rect width="{width}" height="{height}" fill="white"/>',
+    ]
+
+
 def draw(servers: dict[str, list[Point]]) -> str:
     latencies = [ms for points in servers.values() for point in points for ms in point[1:]]
     powers = range(math.floor(math.log10(min(latencies))), math.ceil(math.log10(max(latencies))) + 1)
@@ -31,9 +39,7 @@ def draw(servers: dict[str, list[Point]]) -> str:
         return scale(ms, ticks[0], ticks[-1], BOTTOM, TOP)
 
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" font-family="sans-serif" font-size="13">',
-        "<title>Write latency against write rate</title>",
-        f'<rect width="{WIDTH}" height="{HEIGHT}" fill="white"/>',
+        *head("Write latency against write rate", WIDTH, HEIGHT),
         text((LEFT + RIGHT) / 2, HEIGHT - 10, "Writes per second"),
         f'<g transform="rotate(-90)">{text(-(TOP + BOTTOM) / 2, 18, "Latency, ms")}</g>',
     ]

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from typing import Callable, Iterable
 
-from chart import COLORS, scale, text
+from chart import COLORS, head, scale, text
 
 Sample = dict[str, float]
 
@@ -29,8 +29,8 @@ WORK: dict[str, Callable[[Sample], bool]] = {
     "a compaction": lambda slot: bool(slot["compaction"]),
     "a page fault that reads the disk": lambda slot: slot["faults"] > 0,
     "a list": lambda slot: bool(slot["list"]),
-    "flushes on several members": lambda slot: bin(int(slot["flushing"])).count("1") > 1,
-    "a flush on one member": lambda slot: slot["flushing"] > 0,
+    "store work on several members": lambda slot: bin(int(slot["stores"])).count("1") > 1,
+    "store work on one member": lambda slot: slot["stores"] > 0,
     "a late generator": lambda slot: slot["late_ms"] > LATE_MS,
     "none of these": lambda slot: True,
 }
@@ -104,13 +104,8 @@ def draw(seconds: list[Sample], slots: list[Sample], slot_s: float) -> str:
     for row, field in enumerate(("compaction", "list")):
         detail.marks(row, field, (i for i in shown if slots[i][field]), slot_s)
     for member in range(3):
-        detail.marks(2 + member, f"store {member + 1}", (i for i in shown if int(slots[i]["flushing"]) >> member & 1), slot_s)
-    head = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT}" font-family="sans-serif" font-size="13">',
-        "<title>Write latency against time</title>",
-        f'<rect width="{WIDTH}" height="{HEIGHT}" fill="white"/>',
-    ]
-    return "\n".join([*head, *whole.parts, *detail.parts, "</svg>\n"])
+        detail.marks(2 + member, f"store {member + 1}", (i for i in shown if int(slots[i]["stores"]) >> member & 1), slot_s)
+    return "\n".join([*head("Write latency against time", WIDTH, HEIGHT), *whole.parts, *detail.parts, "</svg>\n"])
 
 
 def main() -> None:

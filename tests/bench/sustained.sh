@@ -9,7 +9,7 @@ sustained_measure() { # NAME [FLAG...]
     urls=$(printf ",${scheme:-http}://127.0.0.1:%s" "${ports[@]}")
     result=$("$BUILD/bench/client" -rate "$rate" -seconds "${SPAN:-600}" -series "$series.json" "${@:2}" \
         -pid "$(IFS=, && echo "${pids_of[*]}")" "${urls#,}" sustained)
-    echo "$1 sustains $rate/s: $result"
+    echo "$1 at $rate/s: $result"
     [[ $result == behind=* ]] || python3 -B "$here/sustained.py" "$series.json" "$series.svg"
 }
 

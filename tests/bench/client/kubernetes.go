@@ -136,6 +136,23 @@ func watchAges(client *clientv3.Client, prefix string, report func(age time.Dura
 	}()
 }
 
+// awaitEvents returns when the watchers, which may lag behind the writes, have got all their events.
+func awaitEvents(received func() int, expected int) {
+	for began := time.Now(); received() < expected; time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > 2*time.Minute {
+			must(errors.New("the watchers have missed events"))
+		}
+	}
+}
+
+// connectEach returns a client for each of the comma-separated URLs.
+func connectEach() (servers []*clientv3.Client) {
+	for url = range strings.SplitSeq(url, ",") {
+		servers = append(servers, connect())
+	}
+	return servers
+}
+
 // serverUse returns the CPU time and the anonymous memory of all processes in -pids.
 func serverUse() (cpu time.Duration, kib float64) {
 	for text := range strings.SplitSeq(*serverPIDs, ",") {
@@ -178,14 +195,11 @@ func arrive(seconds float64, request func(due time.Time)) {
 // and pods that `objects fill` has written, and each of them watches both kinds. Latency is measured
 // from the scheduled start, and `late` is the part of it before the request is made.
 func kubernetes() string {
-	var servers []*clientv3.Client
 	var objects [][]*object
 	var latencies, delays, ages durations
 	// A heap that grows during the measurement would spend the generator's time on page faults.
 	debug.SetGCPercent(100)
-	for url = range strings.SplitSeq(url, ",") {
-		servers = append(servers, connect())
-	}
+	servers := connectEach()
 	watchers := len(servers)
 	if *isBaseline || *reads {
 		watchers = 0
@@ -213,12 +227,7 @@ func kubernetes() string {
 			latencies.add(time.Since(due))
 		})
 		took = time.Since(began)
-		for ages.count() < watchers*latencies.count() {
-			if time.Since(began) > took+2*time.Minute {
-				must(errors.New("the watchers have missed events"))
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+		awaitEvents(ages.count, watchers*latencies.count())
 		return took
 	}
 	run(1) // lets the generator's heap and the windows of its connections grow

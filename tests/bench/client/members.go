@@ -45,7 +45,7 @@ func observeMember(member int, pid string, s *series) {
 		ranNs, faults = procField(thread+"/schedstat", runTimeField), procField("/proc/"+pid+"/stat", majorFaultsField)
 		s.update(previous, func(sl *slot, _ *second) { sl.Faults += faults - faultsBefore })
 		if ranNs > ranBefore {
-			s.markSince(previous, func(sl *slot) { sl.Flushing |= 1 << member })
+			s.markSince(previous, func(sl *slot) { sl.Stores |= 1 << member })
 		}
 	}
 }

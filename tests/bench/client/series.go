@@ -51,8 +51,8 @@ type slot struct {
 	OldestMs   float64 `json:"oldest_ms"`
 	Compaction bool    `json:"compaction"`
 	List       bool    `json:"list"`
-	Flushing   int     `json:"flushing"` // a bit for each member whose store thread has run
-	Faults     int     `json:"faults"`   // page faults of the members that have read from the disk
+	Stores     int     `json:"stores"` // a bit for each member whose store thread has flushed or compacted
+	Faults     int     `json:"faults"` // page faults of the members that have read from the disk
 }
 
 type second struct {

@@ -96,12 +96,9 @@ func recordSizes(server *clientv3.Client, s *series) {
 // sustained is like kubernetes, but with the objects, lists and compactions of a very large
 // cluster, and for runs of any length. The baseline gets only the writes.
 func sustained() string {
-	// A large heap would spend the generator's time on page faults.
+	// The generator shares the machine's memory with the servers' page cache.
 	debug.SetGCPercent(100)
-	var servers []*clientv3.Client
-	for url = range strings.SplitSeq(url, ",") {
-		servers = append(servers, connect())
-	}
+	servers := connectEach()
 	leases := createObjects(servers[0], leasePrefix, nodeCount, leaseBytes)
 	pods := createObjects(servers[0], podPrefix, podCount, podBytes)
 	s := newSeries(time.Now().Add(warmUp), int(*seconds))
@@ -148,12 +145,7 @@ func sustained() string {
 	})
 	took, generator := time.Since(began), cpuSeconds()-generatorBefore
 	cpu, _ := serverUse()
-	for events.Load() < watchers*started.Load() {
-		if time.Since(began) > took+2*time.Minute {
-			must(errors.New("the watchers have missed events"))
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	awaitEvents(func() int { return int(events.Load()) }, int(watchers*started.Load()))
 	oldestMs, memoryMiB := s.save(*seriesPath)
 	return fmt.Sprintf("rate=%.0f cores=%.2f generator=%.2f p50=%.2f p99=%.1f p999=%.1f oldest=%.0f mib=%.0f late=%.2f",
 		float64(s.latencies.count()) / *seconds, (cpu-cpuBefore).Seconds()/took.Seconds(), generator/took.Seconds(),
