@@ -3,7 +3,8 @@
 #   tests/all.sh test     the suites that take a few minutes
 #   tests/all.sh gate     those, and all that a release needs; a skipped test counts as failed
 #   tests/all.sh ci       the gate, and then the long suites that the changes since the previous
-#                         release select in tests/subjects.txt
+#                         release select in tests/subjects.txt. After START_MINUTES, it starts
+#                         only those that test data safety
 #   tests/all.sh proof    the gate, and then all long suites
 # Missing packages are installed, if the user may do that. Outside the gate, tests whose
 # requirements cannot be met are skipped, and the summary lists them with the reason.
@@ -27,6 +28,8 @@ set_jobs() {
     export MAKEFLAGS="${options# }${jobs:- -j$(nproc)}$variables"
 }
 set_jobs
+# shellcheck source=tests/lib/deadline.bash
+. tests/lib/deadline.bash
 # shellcheck source=tests/lib/passed.bash
 . tests/lib/passed.bash
 # shellcheck source=tests/lib/suites.bash
@@ -64,7 +67,9 @@ files_of() { # SUITE
 run_suite() { # SUITE
     local name=$1 start=$SECONDS status=0 files TIMEFORMAT='%0U %0S'
     read -ra files < <(files_of "$name")
-    if [[ ${#files[@]} -gt 0 ]] && is_proven "test/$name" "${files[@]}"; then
+    if [[ $SAFETY_SUITES != *" $name "* ]] && is_too_late; then
+        echo "left out: all, because $NO_TIME_LEFT" >"$work/$name.log"
+    elif [[ ${#files[@]} -gt 0 ]] && is_proven "test/$name" "${files[@]}"; then
         echo "left out: all of $name, which passed before with the same files" >"$work/$name.log"
     else
         { time { ("suite_$name") >"$work/$name.log" 2>&1 </dev/null; }; } 2>"$work/$name.cpu"
@@ -157,7 +162,7 @@ find_gate_tools() {
 run_gate() {
     local name
     # No setting may restrict the suites, whether it comes from the environment or from make.
-    unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS HOSTS
+    unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS HOSTS TESTS_START_BY
     MAKEFLAGS=$(sed -E 's/ (CHANGED|UNIT|TARGETS|ROWS|FLIPS|SIM_RUNS|HOSTS)=(\\ |[^ ])*//g' <<<"$MAKEFLAGS")
     find_gate_tools >"$work/missing" &
     make -s gate-programs || exit 1
@@ -181,7 +186,9 @@ LONG_SUITES=(crash weather hosts hosts-other more-seeds sim-bugs model fuzz conf
     conformance-etcd diff tsan instructions system-calls go greedy greedy-cluster greedy-unlimited
     parity arm64)
 # The long suites that test data safety, and therefore must not skip anything.
-STRICT_SUITES=' crash weather more-seeds model '
+SAFETY_SUITES=' crash weather hosts more-seeds model '
+# The longest tests take five minutes on an ordinary machine, and twice as long on a slow one.
+START_MINUTES=47
 
 # Sets `suites` and `e2e_files`, and counts the tests that are not selected as skipped.
 select_long() { # ci|proof
@@ -211,17 +218,18 @@ select_long() { # ci|proof
 run_long() { # ci|proof
     local name
     select_long "$1"
-    nice tests/lib/peers.sh kubeconform prometheus promtool >"$work/peers" 2>&1 &
+    [[ $1 != ci ]] || export TESTS_START_BY=$((EPOCHSECONDS - SECONDS + 60 * START_MINUTES))
+    is_too_late || nice tests/lib/peers.sh kubeconform prometheus promtool >"$work/peers" 2>&1 &
     make -s proof-programs || exit 1
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ $1 == ci ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane e2e-long
-    lane crash more-seeds sim-bugs model fuzz hosts hosts-other arm64
-    lane weather conformance-variants conformance-etcd diff tsan instructions system-calls go \
+    lane crash more-seeds model sim-bugs fuzz hosts-other arm64
+    lane weather hosts conformance-variants conformance-etcd diff tsan instructions system-calls go \
         greedy greedy-cluster greedy-unlimited parity
     wait
     for name in "${suites[@]}"; do
-        if [[ $STRICT_SUITES == *" $name "* ]]; then count "$name" strict; else count "$name" lenient; fi
+        if [[ $SAFETY_SUITES == *" $name "* ]]; then count "$name" strict; else count "$name" lenient; fi
     done
 }
 

@@ -24,6 +24,8 @@ command -v bats >/dev/null || {
     echo "e2e: bats is not installed" >&2
     exit 1
 }
+# shellcheck source=tests/lib/deadline.bash
+. "$here/tests/lib/deadline.bash"
 # shellcheck source=tests/lib/passed.bash
 . "$here/tests/lib/passed.bash"
 
@@ -103,11 +105,21 @@ for tag in $TAGS; do filters+=(--filter-tags "$tag${without:+,$without}"); done
 COMMON=("$COFRE" "$COFRECTL" "$here"/{compose.yml,deploy,helm,tests/lib}
     "$here"/tests/e2e/*.bash)
 
+# Prints what bats would if all tests of the file were skipped.
+skip_file() { # FILE REASON
+    local i count
+    count=$(bats --count "${filters[@]}" "$1")
+    echo "1..$count"
+    for ((i = 1; i <= count; i++)); do echo "ok $i # skip ${1##*e2e/}, because $2"; done
+}
+
 run_file() {
     local name=e2e-$TAGS-$WITHOUT_TAGS/${1##*e2e/}
     if is_proven "$name" "$1" "${COMMON[@]}"; then
         echo "# ${1##*e2e/} passed before"
-    elif bats --timing --tap --print-output-on-failure "${filters[@]}" "$1" </dev/null 2>&1
+    elif is_too_late; then
+        skip_file "$1" "$NO_TIME_LEFT"
+    elif TESTS_START_BY='' bats --timing --tap --print-output-on-failure "${filters[@]}" "$1" </dev/null 2>&1
     then
         note_passed "$name" "$1" "${COMMON[@]}"
     fi

@@ -222,11 +222,12 @@ $(ALL_FEATURES:%=test-%): test-%: e2e-programs
 	@$(if $(strip $(call e2e_of,$*)),BUILD=$(BUILD) tests/e2e.sh $(call e2e_of,$*))
 FAULT_PROGRAMS := $(BUILD)/faults/slow_disk $(BUILD)/faults/far_link
 TLS_CHAINS := $(if $(shell command -v go),$(BUILD)/tls/chains)
-# All programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites do not build anything.
+# The programs that the suites of `make test`, `make gate` and `make proof` run. They are built first, so that parallel suites never build the same file.
+# The fuzzers and cofre.tsan are left to their suites, because they take minutes to compile and CI does not always run them.
 test-programs: all libraries $(MINIMAL) $(foreach m,$(UNIT),$(UNIT_BIN_$(m))) $(TARGETS:%=$(BUILD)/san/parse/%) $(BUILD)/sim.rel $(BUILD)/sim.san $(BUILD)/life.rel \
   $(patsubst %,$(BUILD)/conformance/%,reads watch bursts unread table rights) $(BUILD)/crash/flips
 gate-programs: test-programs e2e-programs $(BUILD)/sim.bug $(BUILD)/life.bug $(BUILD)/member_model $(MEMBER_RULES) $(BUILD)/faults/witness_contract $(BUILD)/tls/probe $(TLS_CHAINS) $(BUILD)/bench/load
-proof-programs: gate-programs $(BUILD)/threads.tsan $(TARGETS:%=$(BUILD)/fuzz/%) $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/cofre.tsan $(BUILD)/races $(BUILD)/diff \
+proof-programs: gate-programs $(BUILD)/threads.tsan $(BUILD)/life.san $(BUILD)/witness_runs $(BUILD)/races $(BUILD)/diff \
   $(addprefix $(BUILD)/crash/,cofre steps cuts disk) $(BUILD)/weather/cofre $(BUILD)/weather/clients \
   $(addprefix $(BUILD)/bench/,calls fanout) $(BUILD)/instructions/cofre $(BUILD)/greedy $(BUILD)/hosts/client
 # Programs that make a disk slow and a network distant.

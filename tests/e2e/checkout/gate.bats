@@ -44,6 +44,18 @@ select_after() { # CHANGED-PATH NAME...
     is crash "$(select_after "" crash)"
 }
 
+@test "end-to-end tests that are too late to start are counted as skipped" {
+    local file=$BATS_TEST_TMPDIR/late.bats
+    printf '@test "%s" { false; }\n' one two >"$file"
+    run_before() { TAGS='' WITHOUT_TAGS='' PEERS=0 TESTS_START_BY=$1 "$ROOT/tests/e2e.sh" "$file"; }
+    run -0 run_before 1
+    run -0 summary_of lenient 0 "${lines[@]}"
+    has "$output" "late.bats, because CI had no time left to start it (2 times)"
+    is "0 passed, 0 failed, 2 skipped" "${lines[-1]}"
+    run -1 run_before $((EPOCHSECONDS + 86400))
+    is "e2e: 0 passed, 2 failed" "${lines[-1]}"
+}
+
 @test "every name and path in tests/subjects.txt exists" {
     local name paths path
     cd "$ROOT"
