@@ -80,7 +80,7 @@ struct renewed {
     struct cofre *client;
     struct timer *others;
     uint64_t from_ns;
-    bool is_over;
+    bool is_over, has_waited;
 };
 
 /* The cluster may end the lease 2 s after the request, and give the lock to
@@ -89,6 +89,7 @@ static void on_renewed(void *ctx, const struct ProtobufCMessage *m,
                        int64_t ttl_s)
 {
     struct renewed *r = ctx;
+    uv_update_time(loop_uv(r->client->loop));
     uint64_t passed_ms =
         (loop_now_ns(r->client->loop) - r->from_ns) / 1000000 - 100;
     timer_start(r->others,
@@ -108,6 +109,13 @@ static void on_over(void *ctx, int code, const char *text)
 static void others_may(void *ctx)
 {
     struct renewed *r = ctx;
+    /* After a suspension both timers fire in one pass, and the keeper takes
+     * another pass to look for a response. */
+    if (!r->has_waited) {
+        r->has_waited = true;
+        timer_start(r->others, 10, 0);
+        return;
+    }
     assert_true(r->is_over);
     cofre_stop(r->client);
 }
@@ -119,9 +127,9 @@ static void test_a_lost_lease_is_told_before_others_have_it(void **state)
     struct cofre_config config = {.endpoints = endpoint};
     assert_int_equal(cofre_open(&config, &r.client), COFRE_OK);
     r.others = timer_new(r.client->loop, others_may, &r);
-    r.from_ns = loop_now_ns(r.client->loop);
     struct cofre_keeper *k =
         cofre_keeper_new(r.client, 1, 60, on_renewed, on_over, &r);
+    r.from_ns = loop_now_ns(r.client->loop);
     cofre_run(r.client);
     cofre_run(r.client); /* the first ended when the lease did */
     assert_true(r.is_over);
