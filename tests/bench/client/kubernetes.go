@@ -128,6 +128,9 @@ func watchAges(client *clientv3.Client, prefix string, report func(age time.Dura
 	<-responses
 	go func() {
 		for response := range responses {
+			if errors.Is(response.Err(), rpctypes.ErrCompacted) {
+				fallBehind("a watcher has not got its events before their compaction")
+			}
 			must(response.Err())
 			for _, event := range response.Events {
 				report(time.Since(time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))))

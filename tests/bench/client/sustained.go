@@ -34,6 +34,18 @@ const (
 	backlogLimitS = 10
 )
 
+var (
+	programBegan = time.Now()
+	ending       sync.Mutex
+)
+
+// fallBehind ends the program with the result that the server does not sustain the rate.
+func fallBehind(reason string) {
+	ending.Lock()
+	fmt.Printf("behind=%.0f (%s)\n", time.Since(programBegan).Seconds(), reason)
+	os.Exit(0)
+}
+
 // createObjects writes count objects, with values cut from those that `objects fill` has written.
 func createObjects(client *clientv3.Client, prefix string, count, bytes int) []*object {
 	objects := listObjects(client, prefix, bytes)
@@ -126,15 +138,11 @@ func sustained() string {
 
 	began, generatorBefore := time.Now(), cpuSeconds()
 	cpuBefore, _ := serverUse()
-	giveUp := sync.OnceFunc(func() {
-		fmt.Printf("behind=%.0f\n", time.Since(began).Seconds())
-		os.Exit(0)
-	})
 	arrive(time.Until(s.began).Seconds()+*seconds, func(due time.Time) {
 		late, of := time.Since(due), leases
 		started.Add(1)
 		if float64(inProgress.Add(1)) > backlogLimitS**rate {
-			giveUp()
+			fallBehind("the writes are queuing up")
 		}
 		if rand.Float64() > leaseShare {
 			of = pods
