@@ -35,7 +35,7 @@ UNIT_USES_datadir := restore
 UNIT_USES_findings := server
 UNIT_USES_config := server $(ALL_FEATURES)
 define unit_rules
-$(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(call archives,san,$(1) $(UNIT_USES_$(1))) | $(LLHTTP)
+$(BUILD)/san/tests/unit/$(1)/%: $(BUILD)/san/tests/unit/$(1)/%.o $(BUILD)/san/tests/lib/sanitizer.o $(call archives,san,$(1) $(UNIT_USES_$(1))) | $(LLHTTP)
 	$$(call link,san,-lcmocka $(LLHTTP) $(LIBS_$(1)) $$(NODE_LIBS))
 UNIT_BIN_$(1) := $(patsubst %.c,$(BUILD)/san/%,$(wildcard tests/unit/$(1)/test_*.c))
 .PHONY: unit-$(1)

@@ -114,7 +114,8 @@ time.sleep(300)' "$store" 8>&-
 }
 
 @test "a node does not start while another program keeps unwritten pages of its store in memory" {
-    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
+    # Each attempt writes until the store is flushed, which takes megabytes.
+    VALUE=$(head -c 30000 /dev/urandom | base64 -w0)
     mkdir "$DIR/disk/data"
     wait_for 60 hold_unwritten_pages
     node_start 1 --wal-dir "$DIR/log"
