@@ -128,6 +128,7 @@ choose_suites() {
 run_test() {
     local name
     export PEERS=0
+    deploy/deps.sh || exit 1
     suites=(lint unit parsers sim life flips conformance e2e) e2e_files=() changed_files=()
     sums >"$work/sums"
     [[ -z ${CHANGED:-} || ! -s $BUILD/passed/files ]] || choose_suites
@@ -147,6 +148,10 @@ run_test() {
 
 # ---- make gate
 
+# The two groups share no compiled packages, so one can compile while the other downloads.
+ETCD_PEERS=(etcd etcdctl etcdutl etcd-3.5.9 etcd-3.6.5)
+OTHER_PEERS=(compose helm versitygw)
+
 # Installs or builds the tools that most tests need, so that a missing one fails the gate before
 # any test runs. Other tools are noticed by the tests that they would skip.
 find_gate_tools() {
@@ -154,7 +159,7 @@ find_gate_tools() {
     [[ $UID == 0 ]] || echo "gate: the tests of hosts and disks must run as root"
     docker info >/dev/null 2>&1 || echo "gate: the tests of containers need a running Docker engine"
     deploy/deps.sh test >&2 && deploy/deps.sh proof >&2 || echo "gate: some packages are missing"
-    for name in etcd etcd-3.5.9 etcd-3.6.5 etcdctl etcdutl compose helm versitygw; do
+    for name in "${ETCD_PEERS[@]}" "${OTHER_PEERS[@]}"; do
         [[ -n $(tests/lib/peers.sh "$name") ]] || echo "gate: $name is missing and could not be built"
     done
 }
@@ -164,6 +169,10 @@ run_gate() {
     # No setting may restrict the suites, whether it comes from the environment or from make.
     unset CHANGED UNIT TARGETS ROWS FLIPS SIM_RUNS HOSTS TESTS_START_BY
     MAKEFLAGS=$(sed -E 's/ (CHANGED|UNIT|TARGETS|ROWS|FLIPS|SIM_RUNS|HOSTS)=(\\ |[^ ])*//g' <<<"$MAKEFLAGS")
+    # These builds use the processors while packages are installed.
+    tests/lib/peers.sh "${ETCD_PEERS[@]}" >/dev/null &
+    tests/lib/peers.sh "${OTHER_PEERS[@]}" >/dev/null &
+    deploy/deps.sh || exit 1
     find_gate_tools >"$work/missing" &
     make -s gate-programs || exit 1
     wait
@@ -182,17 +191,29 @@ run_gate() {
 
 # ---- the long suites
 
-LONG_SUITES=(crash weather hosts hosts-other more-seeds sim-bugs model fuzz conformance-variants
-    conformance-etcd diff tsan instructions system-calls go greedy greedy-cluster greedy-unlimited
-    parity arm64)
+LONG_SUITES=(crash weather hosts hosts-memory hosts-other more-seeds sim-bugs model fuzz
+    conformance-variants conformance-etcd diff tsan instructions system-calls go greedy
+    greedy-cluster greedy-unlimited parity arm64)
 # The long suites that test data safety, and therefore must not skip anything.
 SAFETY_SUITES=' crash weather hosts more-seeds model '
-# The longest tests take five minutes on an ordinary machine, and twice as long on a slow one.
+# Leaves the tests that are still running a few minutes, so that CI takes about 50.
 START_MINUTES=47
+
+# Prints the end-to-end files in the order in which they start. If time runs out, those that a
+# change can select have run, and the skipped ones differ from commit to commit.
+order_e2e() {
+    local file
+    for file in tests/e2e/*/*.bats; do
+        ! grep -q "^${file#tests/e2e/} " tests/subjects.txt || echo "$file"
+    done | tee "$work/listed"
+    printf '%s\n' tests/e2e/*/*.bats | grep -vxFf "$work/listed" |
+        shuf --random-source=<(yes "$(git rev-parse HEAD)")
+}
 
 # Sets `suites` and `e2e_files`, and counts the tests that are not selected as skipped.
 select_long() { # ci|proof
-    local all=("${LONG_SUITES[@]}" tests/e2e/*/*.bats) name reason tests previous
+    local all=("${LONG_SUITES[@]}") name reason tests previous
+    mapfile -t -O "${#all[@]}" all < <(order_e2e)
     suites=(e2e-long) e2e_files=()
     if [[ $1 == ci ]]; then
         previous=$(tests/lib/previous_release.sh) || exit 1
@@ -224,8 +245,9 @@ run_long() { # ci|proof
     # Two suites need the programs for arm64, and report it if these are missing.
     [[ $1 == ci ]] || make -s arm64-programs >/dev/null 2>&1 || true
     lane e2e-long
-    lane crash more-seeds model sim-bugs fuzz hosts-other arm64
-    lane weather hosts conformance-variants conformance-etcd diff tsan instructions system-calls go \
+    lane crash more-seeds model sim-bugs fuzz arm64
+    lane weather hosts hosts-memory hosts-other
+    lane go tsan diff conformance-variants conformance-etcd instructions system-calls \
         greedy greedy-cluster greedy-unlimited parity
     wait
     for name in "${suites[@]}"; do
@@ -235,7 +257,6 @@ run_long() { # ci|proof
 
 # ---- main program
 
-deploy/deps.sh || exit 1
 # Each background job gets its own process group, which finish() ends as a whole.
 set -m
 case ${1:-} in

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Runs a node on other kinds of hosts than this machine, one at a time.
 #   tests/hosts/run.sh [HOST...]       ext4, xfs, btrfs, systemd or gvisor (default: all)
-# BUILD, COFRE and COFRECTL as everywhere. ROWS=text selects the tests with this text.
+# BUILD, COFRE and COFRECTL as everywhere. ROWS=text selects the tests with this text, and
+# PARTS="NAME..." replaces each host's list of files.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 BUILD=$(realpath -m "${BUILD:-build}")
@@ -39,7 +40,7 @@ prepare() { # HOST
 passed=0 failed=0 skipped=0
 for host; do
     files=()
-    for name in ${FILES[$host]:?is not a known host}; do files+=("tests/hosts/$name.bats"); done
+    for name in ${PARTS:-${FILES[$host]:?is not a known host}}; do files+=("tests/hosts/$name.bats"); done
     obstacle=$(find_obstacle "$host")
     if [[ -n $obstacle ]]; then
         echo "left out: $host, because $obstacle"

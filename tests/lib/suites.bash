@@ -92,7 +92,8 @@ suite_sim-bugs() { make -s sim-bugs; }
 suite_model() { make -s model; }
 suite_fuzz() { make -s fuzz; }
 suite_crash() { make -s crash FAULTS=200; }
-suite_hosts() { make -s test-hosts ON=ext4; }
+suite_hosts() { PARTS='start crash full_disk' make -s test-hosts ON=ext4; }
+suite_hosts-memory() { PARTS=memory make -s test-hosts ON=ext4; }
 suite_hosts-other() { make -s test-hosts ON='xfs btrfs systemd gvisor'; }
 suite_instructions() { make -s instructions; }
 suite_system-calls() { make -s system-calls; }
