@@ -6,6 +6,8 @@
 load ../helper
 
 device=zram0
+# The store is written only after megabytes of puts, so its tests use large values.
+LOG_VALUE_BYTES=3000 STORE_VALUE_BYTES=30000
 
 setup() {
     [ "$(id -u)" = 0 ] && [ -b /dev/$device ] ||
@@ -43,6 +45,10 @@ mount_disk() {
     mount -o noatime "/dev/$device" "$DIR/disk"
 }
 
+make_value() { # BYTES
+    VALUE=$(head -c "$1" /dev/urandom | base64 -w0)
+}
+
 # put KEY: records the key if the member has acknowledged it.
 put() {
     "$COFRECTL" --endpoints "$(node_url 1)" --command-timeout=2s \
@@ -68,7 +74,6 @@ disk_full_after() {
 
 nothing_is_lost() { # FLAG...
     local i
-    VALUE=$(head -c 3000 /dev/urandom | base64 -w0)
     mkdir "$DIR/disk/data"
     cluster_start "$@"
     for i in {1..30}; do put "before/$i"; done
@@ -89,10 +94,12 @@ nothing_is_lost() { # FLAG...
 }
 
 @test "after a failed sync of the log it is read from the disk again" {
+    make_value "$LOG_VALUE_BYTES"
     nothing_is_lost
 }
 
 @test "after a failed sync of the store it is read from the disk again" {
+    make_value "$STORE_VALUE_BYTES"
     nothing_is_lost --wal-dir "$DIR/log"
 }
 
@@ -114,8 +121,7 @@ time.sleep(300)' "$store" 8>&-
 }
 
 @test "a node does not start while another program keeps unwritten pages of its store in memory" {
-    # Each attempt writes until the store is flushed, which takes megabytes.
-    VALUE=$(head -c 30000 /dev/urandom | base64 -w0)
+    make_value "$STORE_VALUE_BYTES"
     mkdir "$DIR/disk/data"
     wait_for 60 hold_unwritten_pages
     node_start 1 --wal-dir "$DIR/log"
