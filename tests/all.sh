@@ -199,8 +199,9 @@ SAFETY_SUITES=' crash weather hosts more-seeds model '
 # Leaves the tests that are still running a few minutes, so that CI takes about 50.
 START_MINUTES=47
 
-# Prints the end-to-end files in the order in which they start. If time runs out, those that a
-# change can select have run, and the skipped ones differ from commit to commit.
+# Prints the end-to-end files in the order in which they start, after the longest ones of e2e.sh.
+# Those that a change can select come first. The order of the others depends on the commit, so that
+# the time limit does not always skip the same files.
 order_e2e() {
     local file
     for file in tests/e2e/*/*.bats; do
