@@ -47,22 +47,31 @@ func fallBehind(reason string) {
 }
 
 // createObjects writes count objects, with values cut from those that `objects fill` has written.
-func createObjects(client *clientv3.Client, prefix string, count, bytes int) []*object {
-	objects := listObjects(client, prefix, bytes)
+// They share three allocations, because each garbage collection would otherwise stall the generator
+// for tens of milliseconds.
+func createObjects(client *clientv3.Client, prefix string, count, bytes int) []object {
 	var contents []byte
-	for _, o := range objects {
-		contents = append(contents, o.value...)
+	var keys []string
+	objects, values := make([]object, count), make([]byte, count*bytes)
+	for i, o := range listObjects(client, prefix, bytes) {
+		contents, keys = append(contents, o.value...), append(keys, o.key)
+		objects[i].revision = o.revision
 	}
-	for len(objects) < count {
-		objects = append(objects, &object{key: prefix + "more/" + strconv.Itoa(len(objects))})
+	for len(keys) < count {
+		keys = append(keys, prefix+"more/"+strconv.Itoa(len(keys)))
+	}
+	joined := strings.Join(keys, "")
+	for i, key := range keys {
+		o := &objects[i]
+		o.key, joined = joined[:len(key)], joined[len(key):]
+		o.value, values = values[:bytes], values[bytes:]
+		copy(o.value, contents[rand.IntN(len(contents)-bytes):])
 	}
 	var writers sync.WaitGroup
 	for some := range slices.Chunk(objects, count/50) {
 		writers.Go(func() {
-			for _, o := range some {
-				at := rand.IntN(len(contents) - bytes)
-				o.value = slices.Clone(contents[at : at+bytes])
-				o.update(client, time.Now())
+			for i := range some {
+				some[i].update(client, time.Now())
 			}
 		})
 	}
