@@ -109,6 +109,40 @@ static void restore_offline_on_defragmented(void *ctx, int err)
     *(int *)ctx = err;
 }
 
+static bool restore_offline_is_compacting(const struct mvcc *m)
+{
+    struct mvcc_stats stats;
+    mvcc_get_stats(m, &stats);
+    return stats.compacted_revision < mvcc_compact_revision(m);
+}
+
+/* A member that was stopped during a compaction still has values that must not
+ * be copied to the new file. */
+static int restore_offline_finish_compaction(struct kvdb *db)
+{
+    struct mvcc *m;
+    int err =
+        mvcc_open(&(struct mvcc_config){.db = db, .only_snapshots = true}, &m);
+    if (err) {
+        return err;
+    }
+    bool is_compacting = restore_offline_is_compacting(m);
+    mvcc_close(m);
+    if (!is_compacting) {
+        return 0;
+    }
+    err = mvcc_open(&(struct mvcc_config){.db = db, .is_copy = true}, &m);
+    if (err) {
+        return err;
+    }
+    kvdb_drain(db);
+    if (restore_offline_is_compacting(m)) {
+        err = kvdb_damage() ? ERR_CORRUPT : ERR_IO;
+    }
+    mvcc_close(m);
+    return err;
+}
+
 static int defragment(struct kvdb *db, struct restore_sizes *ret_sizes)
 {
     struct kvdb_stats stats;
@@ -116,7 +150,12 @@ static int defragment(struct kvdb *db, struct restore_sizes *ret_sizes)
     kvdb_get_stats(db, &stats);
     ret_sizes->before = stats.file_bytes;
     ret_sizes->is_converted = !kvdb_is_packed(db);
-    int err =
+    int err = restore_offline_finish_compaction(db);
+    if (err) {
+        return restore_fail(err, "cannot finish the last compaction: %s",
+                            err_text(err));
+    }
+    err =
         mvcc_open(&(struct mvcc_config){.db = db, .only_snapshots = true}, &m);
     if (err == 0) {
         mvcc_defragment(m, restore_offline_on_defragmented, &err);

@@ -66,8 +66,9 @@ struct mvcc_config {
      * resumes no background work. Nothing may be written, and reads of keys may
      * miss recent changes. */
     bool only_snapshots;
-    /* For a temporary copy: no defragmentation or migration is resumed. A
-     * compaction is, because hashes and the count of records depend on it. */
+    /* For a temporary copy or an offline tool: no defragmentation or migration
+     * is resumed. A compaction is, because hashes and the count of records
+     * depend on it. */
     bool is_copy;
     /* Clock for mvcc_time_slice_is_over(); NULL: a time slice never ends. */
     uint64_t (*now_ms)(void);
