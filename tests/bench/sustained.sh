@@ -18,13 +18,13 @@ sustained() { # [ETCD]
     mkdir -p "$BUILD/bench/sustained"
     tls_certificates
     unpack_objects
-    for rate in ${RATES-5000 10000}; do
+    for rate in ${RATES-2500 5000 10000}; do
         for server in "cofre=${COFRE:-$BUILD/cofre}" ${OTHERS:-}; do
             production_server sustained_measure "${server%%=*}" "${server#*=}"
         done
         [[ ${BASELINE:-} == none ]] || production_baseline sustained_measure
     done
-    for rate in ${1:+${ETCD_RATES-1000 2000}}; do
+    for rate in ${1:+${ETCD_RATES-500 1000}}; do
         production_server sustained_measure etcd "$1"
     done
 }
