@@ -34,7 +34,7 @@ static bool mvcc_flush_step_is_full(const struct step *s)
 }
 
 static int append_rec(struct mvcc_block_writer *w, struct mvcc_compressor *c,
-                      const struct mvcc_rec *rec, uint64_t *stored_bytes)
+                      const struct mvcc_rec *rec)
 {
     struct mvcc_stored s = {.rev = {rec->main, rec->sub},
                             .tombstone = rec->tombstone};
@@ -44,7 +44,6 @@ static int append_rec(struct mvcc_block_writer *w, struct mvcc_compressor *c,
                            &s.kv);
     if (err == 0 && w->is_packed) {
         mvcc_compress(c, &s);
-        *stored_bytes += s.kv.encoded.size;
     }
     return err ? err : mvcc_block_writer_add(w, &s);
 }
@@ -66,7 +65,7 @@ static int append_recs(struct step *s)
         }
         const struct mvcc_rec *rec = mvcc_delta_rec(f->delta, f->next_rec++);
         f->digest += mvcc_rec_digest(rec);
-        err = append_rec(&w, &c, rec, &f->compression->stored_bytes);
+        err = append_rec(&w, &c, rec);
     }
     mvcc_compressor_release(&c);
     err = mvcc_block_writer_end(&w, err);

@@ -21,11 +21,6 @@ enum {
     INTERVAL_STEP = 4,
     INTERVAL_BYTES_RESTART = 16 << 20, /* if the store has a dictionary */
     INTERVAL_BYTES_MAX = 256 << 20,
-    /* Values count as unchanged while they shrink to less than this size, and
-     * that differs by less than 1 / STEADY_DIVISOR from the last interval. */
-    STEADY_PERMILLE_MAX = 500,
-    STEADY_DIVISOR = 16,
-    STEADY_INTERVALS = 16, /* unchanged values are trained on after so many */
 };
 
 size_t mvcc_train_bytes_min = 64 << 10;
@@ -218,22 +213,6 @@ static size_t mvcc_train(const struct samples *s, struct slice rival,
                : 0;
 }
 
-static uint64_t mvcc_train_stored_permille(const struct mvcc_compression *c)
-{
-    return c->untrained_bytes ? 1000 * c->stored_bytes / c->untrained_bytes : 0;
-}
-
-/* A training holds up a flush, on all members at about the same time, and
- * rarely finds a better dictionary for values that have not changed. */
-static bool mvcc_train_can_wait(const struct mvcc_compression *c)
-{
-    uint64_t now = mvcc_train_stored_permille(c), before = c->earlier_permille;
-    return c->interval_bytes == INTERVAL_BYTES_MAX &&
-           c->untrained_bytes < STEADY_INTERVALS * c->interval_bytes &&
-           now < STEADY_PERMILLE_MAX &&
-           MAX(now, before) - MIN(now, before) <= before / STEADY_DIVISOR;
-}
-
 /* Stores a dictionary if it is better than `rival`, and frees the samples. */
 static int mvcc_train_and_store(MDB_txn *txn, const struct mvcc_tables *t,
                                 struct mvcc_compression *c, struct samples s,
@@ -247,8 +226,7 @@ static int mvcc_train_and_store(MDB_txn *txn, const struct mvcc_tables *t,
             (struct compress_rule){0}; /* a pause was due to the old one */
     }
     *ret_is_better = size > 0;
-    c->earlier_permille = mvcc_train_stored_permille(c);
-    c->untrained_bytes = c->stored_bytes = 0;
+    c->untrained_bytes = 0;
     free(dictionary);
     buf_release(&s.training.bytes);
     buf_release(&s.held_out.bytes);
@@ -266,7 +244,6 @@ int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
     c->untrained_bytes += delta->bytes;
     if (c->is_replacing ||
         c->untrained_bytes < MAX(c->interval_bytes, 2 * mvcc_train_bytes_min) ||
-        mvcc_train_can_wait(c) ||
         mvcc_dictionaries_read(txn, t->state, &all) != 0 ||
         all.newest - all.oldest + 1 >= MVCC_DICTIONARIES_MAX) {
         return 0;

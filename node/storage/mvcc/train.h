@@ -12,20 +12,16 @@
 /* What the store thread remembers between flushes. All zeros at first. */
 struct mvcc_compression {
     struct compress_rule rule;
-    uint64_t untrained_bytes;  /* flushed since the last training */
-    uint64_t stored_bytes;     /* size of those records after compression */
-    uint64_t interval_bytes;   /* the next one follows after so many */
-    uint64_t earlier_permille; /* stored_bytes per untrained_bytes at the last
-                                  training */
-    bool is_replacing;         /* repack.c is replacing the dictionaries */
+    uint64_t untrained_bytes; /* flushed since the last training */
+    uint64_t interval_bytes;  /* the next one follows after so many */
+    bool is_replacing;        /* repack.c is replacing the dictionaries */
 };
 
 /* Tests lower it. No dictionary is trained on fewer bytes of samples. */
 extern size_t mvcc_train_bytes_min;
 
 /* Before a flush: at growing intervals, trains a dictionary, and stores it if
- * it is clearly better than the newest one. The intervals grow further while
- * values keep compressing equally well. */
+ * it is clearly better than the newest one. */
 int mvcc_train_if_due(MDB_txn *txn, const struct mvcc_tables *t,
                       struct mvcc_compression *c,
                       const struct mvcc_delta *delta);

@@ -669,44 +669,6 @@ static struct slice value_of_kind(uint64_t kind, uint64_t seed)
     return slice_of(value, sizeof value);
 }
 
-enum { LONGEST_INTERVAL_BYTES = 256 << 20 };
-
-static void flush_kind(struct fixture *f, uint64_t kind)
-{
-    for (int n = 0; n < 1000; n++) {
-        put(f, key_of(n), value_of_kind(kind, f->index));
-    }
-    assert_int_equal(fixture_flush(f), 0);
-}
-
-/* Flushes values of one kind, and counts them as if they filled so many of the
- * longest intervals. True: the next flush has trained a dictionary. */
-static bool trains_after(struct fixture *f, uint64_t kind, uint64_t intervals)
-{
-    struct mvcc_compression *c = &f->m->compression;
-    c->interval_bytes = LONGEST_INTERVAL_BYTES;
-    c->untrained_bytes = c->stored_bytes = 0;
-    flush_kind(f, kind);
-    uint64_t times = intervals * c->interval_bytes / c->untrained_bytes + 1;
-    c->untrained_bytes *= times;
-    c->stored_bytes *= times;
-    flush_kind(f, kind);
-    return c->untrained_bytes == 0;
-}
-
-static void unchanged_values_are_rarely_trained_on(void **state)
-{
-    struct fixture f;
-    fixture_new_stepped(&f);
-    flush_kind(&f, 0);
-    assert_true(trains_after(&f, 0, 1));
-    assert_false(trains_after(&f, 0, 1));
-    assert_false(trains_after(&f, 0, 15));
-    assert_true(trains_after(&f, 0, 16));
-    assert_true(trains_after(&f, 1, 1));
-    fixture_close(&f);
-}
-
 static void defragmentation_keeps_each_kind_compressed(void **state)
 {
     enum { KINDS = 3, COUNT = 3000 };
@@ -859,7 +821,6 @@ int main(void)
         cmocka_unit_test(leased_keys_are_indexed_in_few_commits),
         cmocka_unit_test(deleted_values_leave_the_dictionary),
         cmocka_unit_test(new_kind_of_values_gets_a_dictionary),
-        cmocka_unit_test(unchanged_values_are_rarely_trained_on),
         cmocka_unit_test(defragmentation_keeps_each_kind_compressed),
         cmocka_unit_test(damaged_dictionary_gives_no_wrong_bytes),
     };
