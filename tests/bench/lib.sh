@@ -64,7 +64,7 @@ wait_healthy() {
         sleep 0.1
     done
     echo "bench: $1 does not answer; see its log" >&2
-    tail -5 "$work"/*.log >&2
+    tail -n 5 "$work"/*.log >&2
     exit 1
 }
 

@@ -121,8 +121,9 @@ func (o *object) read(client *clientv3.Client) {
 	}
 }
 
-// watchAges reports for each event the time since its write began.
-func watchAges(client *clientv3.Client, prefix string, report func(age time.Duration)) {
+// watchAges reports for each event the time since its write began, and how many later revisions the
+// server had applied when it made the response.
+func watchAges(client *clientv3.Client, prefix string, report func(age time.Duration, lag int64)) {
 	responses := client.Watch(clientv3.WithRequireLeader(ctx), prefix,
 		clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
 	<-responses
@@ -133,7 +134,8 @@ func watchAges(client *clientv3.Client, prefix string, report func(age time.Dura
 			}
 			must(response.Err())
 			for _, event := range response.Events {
-				report(time.Since(time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))))
+				written := time.Unix(0, int64(binary.LittleEndian.Uint64(event.Kv.Value)))
+				report(time.Since(written), response.Header.Revision-event.Kv.ModRevision)
 			}
 		}
 	}()
@@ -210,7 +212,7 @@ func kubernetes() string {
 	for _, kind := range kinds {
 		objects = append(objects, listObjects(servers[0], kind.prefix, kind.bytes))
 		for _, server := range servers[:watchers] {
-			watchAges(server, kind.prefix, ages.add)
+			watchAges(server, kind.prefix, func(age time.Duration, _ int64) { ages.add(age) })
 		}
 	}
 	run := func(seconds float64) (took time.Duration) {

@@ -24,6 +24,7 @@ import (
 	"syscall"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -47,9 +48,14 @@ var (
 )
 
 func must(err error) {
-	if err != nil {
-		log.Fatal(err)
+	if err == nil {
+		return
 	}
+	// The errors that name a possible cause of the timeout begin with the same words.
+	if flag.Arg(1) == "sustained" && strings.HasPrefix(err.Error(), rpctypes.ErrTimeout.Error()) {
+		fallBehind("a request has timed out")
+	}
+	log.Fatal(err)
 }
 
 // The server's certificate is not verified, because the benchmark has just made it.

@@ -49,6 +49,7 @@ type slot struct {
 	LongestMs  float64 `json:"longest_ms"`
 	LateMs     float64 `json:"late_ms"` // the generator's longest delay before a request
 	OldestMs   float64 `json:"oldest_ms"`
+	Lag        int64   `json:"lag"` // the most revisions by which a member was late in sending an event
 	Compaction bool    `json:"compaction"`
 	List       bool    `json:"list"`
 	Stores     int     `json:"stores"` // a bit for each member whose store thread has flushed or compacted
@@ -104,8 +105,10 @@ func (s *series) addWrite(due time.Time, late, took time.Duration) {
 	})
 }
 
-func (s *series) addEvent(age time.Duration) {
-	s.update(time.Now().Add(-age), func(sl *slot, _ *second) { sl.OldestMs = max(sl.OldestMs, milliseconds(age)) })
+func (s *series) addEvent(age time.Duration, lag int64) {
+	s.update(time.Now().Add(-age), func(sl *slot, _ *second) {
+		sl.OldestMs, sl.Lag = max(sl.OldestMs, milliseconds(age)), max(sl.Lag, lag)
+	})
 }
 
 // markSince changes each slot between from and now.
@@ -117,11 +120,11 @@ func (s *series) markSince(from time.Time, mark func(*slot)) {
 }
 
 // save writes the series as JSON, and returns its maxima.
-func (s *series) save(path string) (oldestMs, memoryMiB float64) {
+func (s *series) save(path string) (oldestMs float64, lag int64, memoryMiB float64) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	for _, sl := range s.Slots {
-		oldestMs = max(oldestMs, sl.OldestMs)
+		oldestMs, lag = max(oldestMs, sl.OldestMs), max(lag, sl.Lag)
 	}
 	for i := range s.Seconds {
 		sec := &s.Seconds[i]
@@ -131,5 +134,5 @@ func (s *series) save(path string) (oldestMs, memoryMiB float64) {
 	text, err := json.Marshal(s)
 	must(err)
 	must(os.WriteFile(path, text, 0o644))
-	return oldestMs, memoryMiB
+	return oldestMs, lag, memoryMiB
 }

@@ -130,8 +130,8 @@ func sustained() string {
 			// A member that lagged would report the creation of the objects.
 			pods[0].read(server)
 			for _, prefix := range []string{leasePrefix, podPrefix} {
-				watchAges(server, prefix, func(age time.Duration) {
-					s.addEvent(age)
+				watchAges(server, prefix, func(age time.Duration, lag int64) {
+					s.addEvent(age, lag)
 					events.Add(1)
 				})
 			}
@@ -163,8 +163,8 @@ func sustained() string {
 	took, generator := time.Since(began), cpuSeconds()-generatorBefore
 	cpu, _ := serverUse()
 	awaitEvents(func() int { return int(events.Load()) }, int(watchers*started.Load()))
-	oldestMs, memoryMiB := s.save(*seriesPath)
-	return fmt.Sprintf("rate=%.0f cores=%.2f generator=%.2f p50=%.2f p99=%.1f p999=%.1f oldest=%.0f mib=%.0f late=%.2f",
+	oldestMs, lag, memoryMiB := s.save(*seriesPath)
+	return fmt.Sprintf("rate=%.0f cores=%.2f generator=%.2f p50=%.2f p99=%.1f p999=%.1f oldest=%.0f lag=%d mib=%.0f late=%.2f",
 		float64(s.latencies.count()) / *seconds, (cpu-cpuBefore).Seconds()/took.Seconds(), generator/took.Seconds(),
-		s.latencies.ms(0.5), s.latencies.ms(0.99), s.latencies.ms(0.999), oldestMs, memoryMiB, s.delays.ms(0.99))
+		s.latencies.ms(0.5), s.latencies.ms(0.99), s.latencies.ms(0.999), oldestMs, lag, memoryMiB, s.delays.ms(0.99))
 }
