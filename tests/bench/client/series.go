@@ -62,6 +62,10 @@ type second struct {
 	P99Ms     float64 `json:"p99_ms"`
 	MemoryMiB float64 `json:"memory_mib"` // of all members
 	StoreMiB  float64 `json:"store_mib"`  // of the first member
+	// CPU time of all members, and of the generator. The generator's work is constant, so a change in
+	// its time shows that the machine's speed has changed.
+	ServersMs   float64 `json:"servers_ms"`
+	GeneratorMs float64 `json:"generator_ms"`
 }
 
 // A series holds the measurements of a run by their time, and ignores those outside the run.

@@ -105,12 +105,20 @@ func compactPeriodically(server *clientv3.Client, s *series) {
 	}
 }
 
-func recordSizes(server *clientv3.Client, s *series) {
+func recordUse(server *clientv3.Client, s *series) {
+	cpuBefore, _ := serverUse()
+	generatorBefore := cpuSeconds()
 	for now := range time.Tick(time.Second) {
-		_, kib := serverUse()
+		cpu, kib := serverUse()
+		generator := cpuSeconds()
 		status, err := server.Status(ctx, server.Endpoints()[0])
 		must(err)
-		s.update(now, func(_ *slot, sec *second) { sec.MemoryMiB, sec.StoreMiB = kib/1024, float64(status.DbSize)/(1<<20) })
+		s.update(now, func(_ *slot, sec *second) {
+			sec.MemoryMiB, sec.StoreMiB = kib/1024, float64(status.DbSize)/(1<<20)
+			sec.ServersMs += milliseconds(cpu - cpuBefore)
+			sec.GeneratorMs += (generator - generatorBefore) * 1e3
+		})
+		cpuBefore, generatorBefore = cpu, generator
 	}
 }
 
@@ -142,7 +150,7 @@ func sustained() string {
 		}
 		go listEachSecond(servers, s)
 		go compactPeriodically(servers[0], s)
-		go recordSizes(servers[0], s)
+		go recordUse(servers[0], s)
 	}
 
 	began, generatorBefore := time.Now(), cpuSeconds()
