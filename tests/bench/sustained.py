@@ -18,9 +18,9 @@ from chart import COLORS, head, scale, text
 Sample = dict[str, float]
 
 WIDTH, HEIGHT, LEFT, RIGHT = 720, 560, 96, 700
-TICKS_MS = (1, 10, 100, 1000)
+TICKS_MS = (1, 10, 100, 1000, 10000)
 DETAIL_S = 8
-PART_S = 600
+MARK_WIDTH_MIN = 0.5
 # A generator that starts a request this late has caused half of a stall.
 LATE_MS = 10
 
@@ -51,11 +51,15 @@ def print_stalls(slots: list[Sample]) -> None:
         print(f"  {name:34}{percent(len(group), len(slots))}{percent(stalled, all_stalled)}{percent(stalled, writes)}")
 
 
-def print_parts(seconds: list[Sample]) -> None:
-    for start in range(0, len(seconds), PART_S):
-        part = seconds[start : start + PART_S]
-        means = " ".join(f"{field}={statistics.mean(second[field] for second in part):.1f}" for field in part[0])
-        print(f"  means from minute {start // 60}: {means}")
+def print_parts(parts: list[Sample], seconds: list[Sample]) -> None:
+    starts = [int(part["minute"]) * 60 for part in parts]
+    for part, start, end in zip(parts, starts, [*starts[1:], len(seconds)]):
+        line = f"  from minute {part['minute']}: p50_ms={part['p50_ms']:.1f} p99_ms={part['p99_ms']:.1f}"
+        # The baseline has no such samples, and a stalled server misses some.
+        if sampled := [second for second in seconds[start:end] if second["memory_mib"]]:
+            for field in ("memory_mib", "store_mib", "servers_ms", "generator_ms"):
+                line += f" {field}={statistics.mean(second[field] for second in sampled):.1f}"
+        print(line)
 
 
 class Panel:
@@ -85,7 +89,8 @@ class Panel:
         """Draws a row of bars below the axis, which cover the slots with the given numbers."""
         y, marked = self.bottom + 36 + 16 * row, set(slots)
         firsts, lasts = (sorted(i for i in marked if i + side not in marked) for side in (-1, 1))
-        path = "".join(f"M{self.x(a * slot_s)} {y}H{self.x((b + 1) * slot_s)}" for a, b in zip(firsts, lasts))
+        bars = ((self.x(a * slot_s), self.x((b + 1) * slot_s)) for a, b in zip(firsts, lasts))
+        path = "".join(f"M{left} {y}h{max(right - left, MARK_WIDTH_MIN):.1f}" for left, right in bars)
         self.parts += [text(LEFT - 6, y + 4, label, "end"), f'<path d="{path}" stroke="#555" stroke-width="10"/>']
 
 
@@ -111,7 +116,7 @@ def draw(seconds: list[Sample], slots: list[Sample], slot_s: float) -> str:
 def main() -> None:
     series = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
     print_stalls(series["slots"])
-    print_parts(series["seconds"])
+    print_parts(series["parts"], series["seconds"])
     Path(sys.argv[2]).write_text(draw(series["seconds"], series["slots"], series["slot_s"]), encoding="utf-8")
 
 

@@ -6,6 +6,7 @@
 
 sustained_measure() { # NAME [FLAG...]
     local result urls series=$BUILD/bench/sustained/$1-$rate
+    rm -f "$series.json" "$series.svg"
     urls=$(printf ",${scheme:-http}://127.0.0.1:%s" "${ports[@]}")
     result=$("$BUILD/bench/client" -rate "$rate" -seconds "${SPAN:-600}" -series "$series.json" "${@:2}" \
         -pid "$(IFS=, && echo "${pids_of[*]}")" "${urls#,}" sustained)

@@ -12,6 +12,8 @@ const (
 	slotLength = 20 * time.Millisecond
 	// A write that takes longer counts as stalled.
 	stallLimit = 20 * time.Millisecond
+	// A run is compared with itself in parts of this many seconds.
+	partS = 600
 	// Each bucket of a histogram is this much wider than the previous one.
 	bucketRatio = 1.02
 )
@@ -68,6 +70,22 @@ type second struct {
 	GeneratorMs float64 `json:"generator_ms"`
 }
 
+type part struct {
+	Minute int     `json:"minute"`
+	P50Ms  float64 `json:"p50_ms"`
+	P99Ms  float64 `json:"p99_ms"`
+}
+
+func newPart(firstSecond int, seconds []second) part {
+	var all histogram
+	for i := range seconds {
+		for bucket, n := range &seconds[i].latencies {
+			all[bucket] += n
+		}
+	}
+	return part{Minute: firstSecond / 60, P50Ms: all.ms(0.5), P99Ms: all.ms(0.99)}
+}
+
 // A series holds the measurements of a run by their time, and ignores those outside the run.
 type series struct {
 	mutex     sync.Mutex
@@ -77,6 +95,7 @@ type series struct {
 	SlotS     float64  `json:"slot_s"`
 	Slots     []slot   `json:"slots"`
 	Seconds   []second `json:"seconds"`
+	Parts     []part   `json:"parts"`
 }
 
 func newSeries(began time.Time, seconds int) *series {
@@ -134,6 +153,9 @@ func (s *series) save(path string) (oldestMs float64, lag int64, memoryMiB float
 		sec := &s.Seconds[i]
 		sec.P50Ms, sec.P99Ms = sec.latencies.ms(0.5), sec.latencies.ms(0.99)
 		memoryMiB = max(memoryMiB, sec.MemoryMiB)
+	}
+	for first := 0; first < len(s.Seconds); first += partS {
+		s.Parts = append(s.Parts, newPart(first, s.Seconds[first:min(first+partS, len(s.Seconds))]))
 	}
 	text, err := json.Marshal(s)
 	must(err)
