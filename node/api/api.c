@@ -72,6 +72,7 @@ struct api *api_new(const struct api_config *config)
     list_init(&a->calls->detached);
     list_init(&a->leases->resets);
     list_init(&a->leases->stalled);
+    list_init(&a->leases->unasked);
     list_init(&a->quotas->counting.link);
     buf_init(&a->scratch, APPLY_BODY_BYTES_MAX);
     buf_init(&a->refusal, SIZE_MAX);
@@ -161,6 +162,7 @@ void api_tick(struct api *a, uint64_t now_ms)
     api_expire_leases(a);
     api_checkpoint_leases(a);
     api_keepalive_batch(a);
+    api_time_to_live_batch(a);
     api_unapplied_trim(a);
     api_auto_compact(a);
     if (now_ms >= a->tenants->sweep_ms) {

@@ -39,6 +39,12 @@ struct api_callbacks {
                                void (*done)(void *done_ctx, int err,
                                             Pb__LeaseTimeToLiveResponse *r),
                                void *done_ctx);
+    /* The same for the times of all of `leases`. One that does not exist has
+     * the TTL 0. NULL: the request has failed. */
+    void (*forward_timetolives)(void *ctx, const int64_t *leases, size_t count,
+                                void (*done)(void *done_ctx,
+                                             const struct lease_info *infos),
+                                void *done_ctx);
     /* Asks the leader once for the mod_revision and the lease of a key. `done`
      * gets a RangeResponse without a header, or an ERR_*. May be NULL. */
     void (*forward_key_lease)(void *ctx, struct slice key,

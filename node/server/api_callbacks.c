@@ -185,6 +185,7 @@ int node_services_start(struct node *n)
         .callbacks = {.forward_keepalive = node_forward_keepalive,
                       .forward_keepalives = node_forward_keepalives,
                       .forward_timetolive = node_forward_timetolive,
+                      .forward_timetolives = node_forward_timetolives,
                       .forward_key_lease = node_forward_key_lease,
                       .forward_promote = node_forward_promote,
                       .connected_ms = api_callbacks_connected_ms,

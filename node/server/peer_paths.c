@@ -166,8 +166,43 @@ static void peer_paths_renew_batch(struct replica_read *rd, int err)
     free(b);
 }
 
+static void peer_paths_answer_times(struct node *n,
+                                    const Pb__LeaseBatch *request,
+                                    struct peer_request *rq)
+{
+    Pb__LeaseBatch answer = PB__LEASE_BATCH__INIT;
+    answer.n_ttls = answer.n_remainingttls = request->n_ids;
+    answer.ttls = mem_alloc(request->n_ids * sizeof *answer.ttls);
+    answer.remainingttls = mem_alloc(request->n_ids * sizeof *answer.ttls);
+    for (size_t i = 0; i < request->n_ids; i++) {
+        struct lease_info info = {.remaining_s = -1};
+        lease_get(n->store.lessor, request->ids[i], loop_now_ms(n->loop),
+                  &info);
+        answer.ttls[i] = info.ttl_s;
+        answer.remainingttls[i] = info.remaining_s;
+    }
+    peer_paths_answer_message(rq, &answer.base);
+    free(answer.ttls);
+    free(answer.remainingttls);
+}
+
+static void peer_paths_times_ready(struct replica_read *rd, int err)
+{
+    struct lease_batch *b = container_of(rd, struct lease_batch, read);
+    if (err || !lease_is_primary(b->node->store.lessor)) {
+        peer_answer_text(b->rq, 500, "not a primary lessor\n");
+    } else {
+        peer_paths_answer_times(b->node, b->request, b->rq);
+    }
+    pb__lease_batch__free_unpacked(b->request, NULL);
+    free(b);
+}
+
+/* `done` and `may_pass` are as in peer_paths_read_index(). */
 static void peer_paths_batch(struct node *n, struct slice body,
-                             struct peer_request *rq)
+                             struct peer_request *rq,
+                             void (*done)(struct replica_read *, int),
+                             replica_may_pass *may_pass)
 {
     if (!lease_is_primary(n->store.lessor)) {
         peer_paths_answer_renewal(rq, 0, 0, ERR_NOT_LEADER);
@@ -180,9 +215,8 @@ static void peer_paths_batch(struct node *n, struct slice body,
         return;
     }
     struct lease_batch *b = mem_alloc(sizeof *b);
-    *b = (struct lease_batch){n, rq, request,
-                              .read.done = peer_paths_renew_batch};
-    replica_read_early(n->replica, &b->read, peer_paths_batch_may_pass);
+    *b = (struct lease_batch){n, rq, request, .read.done = done};
+    replica_read_early(n->replica, &b->read, may_pass);
 }
 
 static void peer_paths_answer_timetolive(struct node *n, int64_t id, bool keys,
@@ -324,7 +358,8 @@ void node_peer_request(void *ctx, const char *method, const char *path,
     bool leases = strcmp(path, "/leases") == 0;
     bool internal = strcmp(path, "/leases/internal") == 0;
     bool batch = strcmp(path, NODE_LEASE_BATCH_PATH) == 0;
-    if (leases || internal || batch) {
+    bool times = strcmp(path, NODE_LEASE_TIMES_PATH) == 0;
+    if (leases || internal || batch || times) {
         if (!post) {
             peer_answer_text(rq, 405, "Method Not Allowed\n");
         } else if (body.size > BODY_MAX) {
@@ -332,7 +367,10 @@ void node_peer_request(void *ctx, const char *method, const char *path,
         } else if (leases) {
             peer_paths_keepalive(n, body, rq);
         } else if (batch) {
-            peer_paths_batch(n, body, rq);
+            peer_paths_batch(n, body, rq, peer_paths_renew_batch,
+                             peer_paths_batch_may_pass);
+        } else if (times) {
+            peer_paths_batch(n, body, rq, peer_paths_times_ready, NULL);
         } else {
             peer_paths_timetolive(n, body, rq);
         }

@@ -17,12 +17,13 @@ enum {
     API_KEEPALIVE_QUEUE_MAX = 4096,
     /* Requests of one stream that a follower forwards at a time. */
     API_KEEPALIVE_FORWARDS_MAX = 64,
-    /* Renewals in one request to the leader, whose body is limited to 64 KiB.
-     */
-    API_KEEPALIVE_BATCH_MAX = 4096,
+    /* Leases in one request to the leader, whose body is limited to 64 KiB. */
+    API_LEASE_BATCH_MAX = 4096,
     /* While a tenant has more unanswered renewals, each of its streams is
      * stopped at two. */
     API_KEEPALIVE_TENANT_MAX = 65536,
+    /* A listed lease or key takes this much memory, besides the key itself. */
+    API_LEASE_ROW_BYTES = 64,
 };
 
 /* An expired lease whose revocation is proposed. */
@@ -63,6 +64,7 @@ struct api_leases {
     struct list resets; /* of checkpoints; renewals wait for them */
     struct idmap resets_by_lease;
     struct list stalled; /* streams with renewals that lack a forwarding slot */
+    struct list unasked; /* LeaseTimeToLive calls that lack one */
     struct api_unapplied unapplied;
     struct api_grace grace;
 };
@@ -89,12 +91,18 @@ void api_keepalive_end(struct grpc_call *call);
 void api_keepalive_batch(struct api *a);
 
 /* ---- lease.c ---- */
-api_method api_lease_grant, api_lease_revoke, api_lease_time_to_live,
-    api_lease_leases;
+api_method api_lease_grant, api_lease_revoke, api_lease_leases;
+/* Decodes the varint fields 1 and 2 into ret_numbers[1] and [2]. */
+int api_lease_decode_numbers(struct slice message, uint64_t ret_numbers[3]);
 /* api_propose() for a grant, which counts for its tenant until it is applied.
  */
 void api_propose_grant(struct api_call *c, struct slice message,
                        void (*proceed)(struct api_call *c));
+
+/* ---- time_to_live.c ---- */
+api_method api_lease_time_to_live;
+/* Forwards the calls that wait for a slot in one request. */
+void api_time_to_live_batch(struct api *a);
 
 /* ---- unapplied.c ---- */
 /* Frees the set of leases if it is outdated. */

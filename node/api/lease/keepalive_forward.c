@@ -12,8 +12,8 @@
 
 struct renewal_batch {
     size_t count;
-    struct renewal *renewals[API_KEEPALIVE_BATCH_MAX];
-    int64_t leases[API_KEEPALIVE_BATCH_MAX];
+    struct renewal *renewals[API_LEASE_BATCH_MAX];
+    int64_t leases[API_LEASE_BATCH_MAX];
 };
 
 static void keepalive_take_response(struct renewal *r, int err, int64_t ttl_s)
@@ -144,7 +144,7 @@ void api_keepalive_batch(struct api *a)
     struct renewal_batch *b = mem_alloc(sizeof *b);
     b->count = 0;
     while (!list_empty(stalled) &&
-           b->count + API_KEEPALIVE_FORWARDS_MAX <= API_KEEPALIVE_BATCH_MAX) {
+           b->count + API_KEEPALIVE_FORWARDS_MAX <= API_LEASE_BATCH_MAX) {
         struct keepalive *ka =
             container_of(stalled->next, struct keepalive, stalled_link);
         list_remove(&ka->stalled_link);

@@ -27,6 +27,7 @@ struct forward {
     uint64_t leader; /* The last attempt went to this member; 0 means none. */
     void (*keepalive)(void *ctx, int err, int64_t ttl);
     void (*keepalives)(void *ctx, const int64_t *ttls_s);
+    void (*timetolives)(void *ctx, const struct lease_info *infos);
     size_t lease_count; /* of a batch */
     void (*timetolive)(void *ctx, int err, Pb__LeaseTimeToLiveResponse *r);
     void (*promote)(void *ctx, int err);
@@ -49,6 +50,8 @@ static void forward_conclude(struct forward *f, int err, int64_t ttl,
         f->keepalive(f->ctx, err, ttl);
     } else if (f->keepalives) {
         f->keepalives(f->ctx, NULL);
+    } else if (f->timetolives) {
+        f->timetolives(f->ctx, NULL);
     } else if (f->promote) {
         f->promote(f->ctx, err);
     } else {
@@ -83,6 +86,25 @@ static void forward_read_batch(struct forward *f, struct slice body)
 {
     Pb__LeaseBatch *r = pb__lease_batch__unpack(NULL, body.size, body.data);
     f->keepalives(f->ctx, r && r->n_ttls == f->lease_count ? r->ttls : NULL);
+    if (r) {
+        pb__lease_batch__free_unpacked(r, NULL);
+    }
+    forward_free(f);
+}
+
+static void forward_read_times(struct forward *f, struct slice body)
+{
+    Pb__LeaseBatch *r = pb__lease_batch__unpack(NULL, body.size, body.data);
+    struct lease_info *infos = NULL;
+    if (r && r->n_ttls == f->lease_count && r->n_remainingttls == r->n_ttls) {
+        infos = mem_alloc(f->lease_count * sizeof *infos);
+        for (size_t i = 0; i < f->lease_count; i++) {
+            infos[i] = (struct lease_info){.ttl_s = r->ttls[i],
+                                           .remaining_s = r->remainingttls[i]};
+        }
+    }
+    f->timetolives(f->ctx, infos);
+    free(infos);
     if (r) {
         pb__lease_batch__free_unpacked(r, NULL);
     }
@@ -150,6 +172,8 @@ static void forward_answered(void *ctx, int err, int status,
         forward_read_keepalive(f, body);
     } else if (f->keepalives) {
         forward_read_batch(f, body);
+    } else if (f->timetolives) {
+        forward_read_times(f, body);
     } else {
         forward_read_timetolive(f, body);
     }
@@ -218,6 +242,17 @@ static struct forward *forward_new(struct node *n, const char *path,
     return f;
 }
 
+static struct forward *forward_new_batch(struct node *n, const char *path,
+                                         const int64_t *leases, size_t count)
+{
+    Pb__LeaseBatch request = PB__LEASE_BATCH__INIT;
+    request.ids = (int64_t *)(uintptr_t)leases;
+    request.n_ids = count;
+    struct forward *f = forward_new(n, path, &request.base);
+    f->lease_count = count;
+    return f;
+}
+
 void node_forward_keepalive(void *ctx, int64_t lease,
                             void (*done)(void *done_ctx, int err, int64_t ttl),
                             void *done_ctx)
@@ -235,12 +270,9 @@ void node_forward_keepalives(void *ctx, const int64_t *leases, size_t count,
                                           const int64_t *ttls_s),
                              void *done_ctx)
 {
-    Pb__LeaseBatch request = PB__LEASE_BATCH__INIT;
-    request.ids = (int64_t *)(uintptr_t)leases;
-    request.n_ids = count;
-    struct forward *f = forward_new(ctx, NODE_LEASE_BATCH_PATH, &request.base);
+    struct forward *f =
+        forward_new_batch(ctx, NODE_LEASE_BATCH_PATH, leases, count);
     f->keepalives = done;
-    f->lease_count = count;
     f->ctx = done_ctx;
     forward_attempt(f);
 }
@@ -256,6 +288,18 @@ void node_forward_timetolive(void *ctx, int64_t lease,
     request.leasetimetoliverequest = &ttl;
     struct forward *f = forward_new(ctx, "/leases/internal", &request.base);
     f->timetolive = done;
+    f->ctx = done_ctx;
+    forward_attempt(f);
+}
+
+void node_forward_timetolives(void *ctx, const int64_t *leases, size_t count,
+                              void (*done)(void *done_ctx,
+                                           const struct lease_info *infos),
+                              void *done_ctx)
+{
+    struct forward *f =
+        forward_new_batch(ctx, NODE_LEASE_TIMES_PATH, leases, count);
+    f->timetolives = done;
     f->ctx = done_ctx;
     forward_attempt(f);
 }

@@ -6,6 +6,7 @@
 #include "peer/peer.h"
 #include "proto/rpc.pb-c.h"
 
+struct lease_info;
 struct node;
 
 /* forward.c: forwards lease calls and promotions to the leader */
@@ -24,6 +25,11 @@ void node_forward_timetolive(void *ctx, int64_t lease,
                              void (*done)(void *done_ctx, int err,
                                           Pb__LeaseTimeToLiveResponse *r),
                              void *done_ctx);
+#define NODE_LEASE_TIMES_PATH "/cofre/lease-times"
+void node_forward_timetolives(void *ctx, const int64_t *leases, size_t count,
+                              void (*done)(void *done_ctx,
+                                           const struct lease_info *infos),
+                              void *done_ctx);
 
 /* key_lease.c: asks the leader for the lease of a key, and responds to that */
 #define NODE_KEY_LEASE_PATH "/cofre/key-lease"

@@ -54,12 +54,13 @@ start_apart() { # ONE-WAY-MS
 }
 
 # curl runs at most 300 requests at a time.
-renew_300_times() { # MEMBER LEASE
-    ip netns exec "$NS" curl -sS -Z --parallel-immediate --parallel-max 300 --create-dirs -o "$DIR/renewed/$1-$2/#1" \
-        --data-binary "{\"ID\": $2}" "127.0.0.1:${1}379/v3/lease/keepalive?[1-300]"
+ask_300_times() { # ROUTE MEMBER LEASE
+    ip netns exec "$NS" curl -sS -Z --parallel-immediate --parallel-max 300 --create-dirs -o "$DIR/responses/$2-$3/#1" \
+        --data-binary "{\"ID\": $3}" "127.0.0.1:${2}379/v3/lease/$1?[1-300]"
 }
 
-@test "each renewal gets the TTL of its lease, even if more are pending than a follower has connections" {
+# Sends each member 900 requests at once, for two leases and one that does not exist.
+ask_about_leases() { # ROUTE
     local lease member clients
     start_apart 100
     for lease in 1 2; do
@@ -68,11 +69,25 @@ renew_300_times() { # MEMBER LEASE
     for member in 1 2; do
         clients=()
         for lease in 1 2 3; do
-            renew_300_times "$member" "$lease" 3>&- &
+            ask_300_times "$1" "$member" "$lease" 3>&- &
             clients+=($!)
         done
         wait "${clients[@]}"
     done
-    is "600 1:1000 600 2:2000 600 3:null" \
-        "$(jq -r '.result | "\(.ID):\(.TTL)"' "$DIR"/renewed/*/* | sort | uniq -c | xargs)"
+}
+
+count_responses() { # JQ-FILTER
+    jq -r "$1" "$DIR"/responses/*/* | sort | uniq -c | xargs
+}
+
+@test "each renewal gets the TTL of its lease, even if more are pending than a follower has connections" {
+    ask_about_leases keepalive
+    is "600 1:1000 600 2:2000 600 3:null" "$(count_responses '.result | "\(.ID):\(.TTL)"')"
+}
+
+@test "each query gets the times of its lease, even if more are pending than a follower has connections" {
+    ask_about_leases timetolive
+    # The remaining time is counted in whole thousands of seconds.
+    is "600 1:1000:0 600 2:2000:1 600 3:null:-1" \
+        "$(count_responses '"\(.ID):\(.grantedTTL):\(.TTL | tonumber / 1000 | floor)"')"
 }

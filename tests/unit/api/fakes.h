@@ -498,9 +498,13 @@ static inline int world_new(void **state)
         .election_timeout_ms = 1000,
         .request_timeout_ms = 7000,
         .strict_reconfig = true,
-        .callbacks = {fake_keepalive, fake_keepalives, NULL, NULL, fake_promote,
-                      fake_connected, .next_request_id = fake_id,
-                      .cluster_version = fake_version, fake_downgrade},
+        .callbacks = {.forward_keepalive = fake_keepalive,
+                      .forward_keepalives = fake_keepalives,
+                      .forward_promote = fake_promote,
+                      .connected_ms = fake_connected,
+                      .next_request_id = fake_id,
+                      .cluster_version = fake_version,
+                      fake_downgrade},
     };
     fake.api = api_new(&config);
     api_set_joined(fake.api);
