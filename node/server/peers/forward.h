@@ -31,6 +31,10 @@ void node_forward_timetolives(void *ctx, const int64_t *leases, size_t count,
                                            const struct lease_info *infos),
                               void *done_ctx);
 
+/* lease_answers.c: responds to those lease calls. False: it is another path. */
+bool node_lease_answer(struct node *n, bool is_post, const char *path,
+                       struct slice body, struct peer_request *rq);
+
 /* key_lease.c: asks the leader for the lease of a key, and responds to that */
 #define NODE_KEY_LEASE_PATH "/cofre/key-lease"
 void node_forward_key_lease(void *ctx, struct slice key,
