@@ -123,7 +123,9 @@ static void lease_batch_done(void *ctx, const struct lease_info *infos)
         }
         t->batch_entry = NULL;
         if (infos && grpc_call_alive(t->base.call)) {
-            list_remove(&t->base.wait.link);
+            struct api *a = t->base.api;
+            fair_queue_remove(&a->scheduler->queues[QUEUE_FORWARD],
+                              &t->base.wait, api_now_ms(a));
             t->info = infos[i];
             lease_answer_as_follower(t);
         }
